@@ -61,12 +61,12 @@ install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release >&2; fi
 
 kept=$root/.build/compatibility
-if ! "$kept/python/bin/python" -c 'import aiomysql, django, mariadb, MySQLdb, pytest, sqlalchemy, uvloop' 2>/dev/null; then
-    mkdir -p "$kept"
-    python3 -m venv "$kept/python"
-    "$kept/python/bin/pip" -q install pytest 'SQLAlchemy==2.1.*' 'Django==5.2.*' 'PyMySQL==1.1.*' mysqlclient aiomysql uvloop mariadb ||
-        fail "Python's packages can't be installed"
-fi
+modules=(pytest 'SQLAlchemy==2.1.*' 'Django==5.2.*' 'PyMySQL==1.1.*' mysqlclient)
+if wants aiomysql; then modules+=(aiomysql uvloop); fi
+if wants connector; then modules+=(mariadb); fi
+[ -x "$kept/python/bin/pip" ] || python3 -m venv "$kept/python"
+# Some take minutes to compile.
+CFLAGS=-O0 "$kept/python/bin/pip" -q --disable-pip-version-check install --prefer-binary "${modules[@]}" || fail "Python's packages can't be installed"
 if wants applications && [ ! -e "$kept/packages/usr/share/wordpress" ]; then
     # Unpacked only: installed, they would bring a web server and a service.
     (mkdir -p "$kept/packages" && cd "$kept/packages" && apt-get -qq download wordpress wordpress-theme-twentytwentythree prometheus-mysqld-exporter &&

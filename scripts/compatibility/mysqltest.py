@@ -82,6 +82,8 @@ class Place:
         return client(self.port, self.STATE).stdout.splitlines()
 
     def clear(self):
+        shutil.rmtree(self.folder / "tmp")
+        (self.folder / "tmp").mkdir()
         now = self.state()
         undo = [line for line in now if line not in self.first and line.startswith("DROP")]
         undo += [line for line in self.first if line not in now and line.startswith("SET")]
@@ -138,8 +140,8 @@ def reason(file, statement, part, known):
     if "UNKNOWN-STATEMENT" in part:
         if re.search(r"^< .*(ERROR |Error\t|\(\d+\): )", part, re.M):
             return "UNKNOWN-STATEMENT", False
-        # Such as signs beyond ASCII outside quotes. Anything else is a statement that the node should know.
-        if "ASCII" in part:
+        # Such as signs beyond ASCII outside quotes, or more statements behind a change of sql_mode. Anything else is a statement that the node should know.
+        if "ASCII" in part or "it changes sql_mode" in part:
             return "UNKNOWN-STATEMENT", True
     statement = statement.lower()
     for name, text, why in known:

@@ -56,7 +56,7 @@ class Suites(Drivers):
         name = package.split("==")[0].lower()
         folder = self.home.parent / "sources"
         if not list(folder.glob(f"{name}-*/")):
-            subprocess.run([self.python, "-m", "pip", "-q", "download", "--no-deps", "--no-binary", ":all:", "-d", folder, package], check=True)
+            subprocess.run([self.python, "-m", "pip", "-q", "download", "--no-deps", "--no-binary", name, "-d", folder, package], check=True)
             archive = next(file for file in folder.iterdir() if file.name.lower().startswith(name) and file.name.endswith(".tar.gz"))
             shutil.unpack_archive(archive, folder)
         return next(folder.glob(f"{name}-*/"))
