@@ -34,6 +34,7 @@ while [ $# -gt 0 ]; do
     shift
 done
 
+packages+=(perl)
 install_packages
 need_swift
 cd "$root"
@@ -50,9 +51,11 @@ done
 mkdir -p .build/fuzz/crashes
 
 test_parser() {
-    local target=$1 kept=Fuzz/Corpus/$1.tar.gz found=.build/fuzz/corpus/$1 log=.build/fuzz/$1.log
+    local target=$1 kept=Fuzz/Corpus/$1.base64 found=.build/fuzz/corpus/$1 log=.build/fuzz/$1.log
     mkdir -p "$found"
-    [ ! -f "$kept" ] || tar -xzf "$kept" -C "$found"
+    [ -f "$kept" ] || { echo "$target: there is no corpus $kept" >&2; return 1; }
+    # An input a line.
+    perl -MMIME::Base64 -ne 'BEGIN { $to = shift } open my $file, ">", "$to/kept-$." or die; print $file decode_base64($_)' "$found" "$kept"
     if ! "$fuzz" "$target" "$found" "${limit[@]}" -timeout=10 -rss_limit_mb=2048 -max_len=65536 -print_final_stats=1 \
         -artifact_prefix=".build/fuzz/crashes/$target-" >"$log" 2>&1; then
         tail -n 40 "$log" >&2
@@ -69,7 +72,9 @@ keep_corpus() {
     rm -rf "$least"
     mkdir -p "$least"
     "$fuzz" "$target" -merge=1 "$least" ".build/fuzz/corpus/$target" >>".build/fuzz/$target.log" 2>&1
-    tar -czf "Fuzz/Corpus/$target.tar.gz" --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner -C "$least" .
+    # The shortest first, up to 128 KiB of them.
+    perl -MMIME::Base64 -0777 -ne 'print length, " ", encode_base64($_, ""), "\n"' "$least"/* | sort -n |
+        awk '(bytes += $1) <= 131072 { print $2 }' >"Fuzz/Corpus/$target.base64"
 }
 
 # One for each core.
