@@ -2,7 +2,7 @@
 # Compares ddbnode with plain MariaDB set-ups of the same settings, side by side on this machine, and tries its limits.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
-for part in measure servers selects mysql loops writes replication failover snapshots node limits; do source "$root/scripts/benchmark/$part.sh"; done
+for part in measure servers selects mysql loops writes tls replication failover snapshots node limits; do source "$root/scripts/benchmark/$part.sh"; done
 
 usage() {
     cat <<TEXT
@@ -39,7 +39,7 @@ comparisons=(
     replication-cost-1 compare_replication_cost_1 replication-cost-8 compare_replication_cost_8 replication-cost-32 compare_replication_cost_32
     quorum-1 compare_quorum_1 quorum-8 compare_quorum_8 quorum-32 compare_quorum_32
     tls-8 compare_tls_8 tls-32 compare_tls_32
-    tls-select compare_tls_select tls-storm compare_tls_storm tls-idle compare_tls_idle
+    tls-select compare_tls_select tls-storm compare_tls_storm tls-idle compare_tls_idle half-open compare_half_open
     switchover compare_switchover failover compare_failover snapshot compare_snapshot
     visible compare_visible
     catch-up compare_catch_up
@@ -121,11 +121,14 @@ summarize() {
 }
 
 only=() quick='' profile='' slaves_in='' slaves='' pairs=3 seconds=8 rows=100000 output=$root/.build/benchmark
+for ((index = 1; index < ${#comparisons[@]}; index += 2)); do
+    declare -F "${comparisons[index]}" >/dev/null || fail "there is no function ${comparisons[index]}"
+done
 read_arguments "$@"
 packages+=(sysbench)
 [ -z "$profile" ] || packages+=(linux-perf)
 for name in $(names); do
-    case $name in mysql-*) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
+    case $name in mysql-* | half-open) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac
 done
 install_packages >&2
 need_swift

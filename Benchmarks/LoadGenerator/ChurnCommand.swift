@@ -1,4 +1,5 @@
 import ArgumentParser
+import Glibc
 import LoadGeneratorCore
 
 /// `loadgen churn`: clients that come and break off.
@@ -12,9 +13,11 @@ struct ChurnCommand: ParsableCommand {
     @Option(help: "Connections a second, 1 to 2000.") var rate = 200
     @Option(help: "How long, up to 3600.") var seconds = 60.0
     @Option(help: "What is asked on two of three.") var sql = "SELECT 1"
+    @Option(help: "Instead begin a TLS handshake on each, never end it, and keep so many open, up to 50000.") var halfOpen = 0
 
     func validate() throws {
         try requireRange(rate, 1...2000, "--rate")
+        try requireRange(halfOpen, 0...50_000, "--half-open")
         try requireRange(seconds, 0.1...3600, "--seconds")
     }
 
@@ -23,12 +26,14 @@ struct ChurnCommand: ParsableCommand {
         var schedule = OpenLoopSchedule(startNs: monotonicNs(), perSecond: rate, seconds: seconds)
         var (failed, firstFailure) = (UInt64(0), nil as String?)
         var latency = Histogram()
+        var held: [OpenSocket] = []
+        defer { for socket in held { socket.end() } }
         while let due = schedule.nextDueNs, !EarlyEnd.isWanted {
             waitUntil(due)
             let number = schedule.taken
             guard let start = schedule.takeDue(nowNs: monotonicNs()) else { continue }
             do throws(Failure) {
-                try comeAndGo(number)
+                if halfOpen > 0 { try comeAndStay(among: &held) } else { try comeAndGo(number) }
                 latency.record(monotonicNs() - start)
             } catch {
                 failed += 1
@@ -41,6 +46,14 @@ struct ChurnCommand: ParsableCommand {
     private func waitUntil(_ due: UInt64) {
         let now = monotonicNs()
         if due > now { pause(milliseconds: Int((due - now) / 1_000_000) + 1) }
+    }
+
+    private func comeAndStay(among held: inout [OpenSocket]) throws(Failure) {
+        if held.count == halfOpen { held.removeFirst().end() }
+        let socket = try OpenSocket(address, login.account)
+        held.append(socket)
+        // The head of a record of 512 bytes, and the first of them. The node may have hung up already.
+        _ = send(socket.descriptor, [0x16, 3, 1, 2, 0, 1] as [UInt8], 6, Int32(MSG_NOSIGNAL))
     }
 
     private func comeAndGo(_ number: UInt64) throws(Failure) {

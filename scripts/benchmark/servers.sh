@@ -53,7 +53,7 @@ stop_and_forget() {
 }
 
 # What a comparison that failed may have left behind.
-abandon() { stop_and_forget probe idle slow others perf starting crowded crowded-server limited settings-slave settings-master; }
+abandon() { stop_and_forget probe idle storm slow others perf starting crowded crowded-server limited settings-slave settings-master; }
 
 # Makes a slave's folder where slaves' data is to be.
 place_slave() {

@@ -71,3 +71,22 @@ compare_tls_idle() {
         done
     done
 }
+
+# Drivers that log in and work, while strangers of the same address begin a handshake and never end it.
+compare_half_open() {
+    local pair side
+    need_front
+    note row half-open 'point selects, 16 connections, beside 1000 half-open connections a second' 'without them' 1/s higher -
+    note row half-open-p99 'p99 of the same at 1000/s' 'without them' ms lower 2
+    for ((pair = 1; pair <= pairs; pair++)); do
+        progress "half-open: pair $pair of $pairs"
+        for side in ddbnode against; do
+            [ $side = against ] || begin_load storm churn "$(node_at front)" --half-open 5000 --rate 1000 --seconds 600
+            load run "$(server_at front-drivers)" --connections 16 --rows "$rows" --seconds "$seconds"
+            note value half-open $side $pair "$(figure per_s)"
+            load run "$(server_at front-drivers)" --rate 1000 --connections 16 --rows "$rows" --seconds "$seconds"
+            note value half-open-p99 $side $pair "$(calculate "$(figure p99_us) / 1000")"
+            [ $side = against ] || end_load storm
+        done
+    done
+}
