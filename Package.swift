@@ -176,7 +176,8 @@ let package = Package(
         // The fault campaign: real processes under load and faults; no product either.
         .target(name: "CampaignCore", dependencies: ["Failover"], path: "Campaign/CampaignCore", swiftSettings: settings),
         .target(
-            name: "CampaignHarness", dependencies: ["ClusterModel", "LineProtocol", "CMariaDB", "CSystem"], path: "Campaign/CampaignHarness",
+            name: "CampaignHarness", dependencies: ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CMariaDB", "CSystem"],
+            path: "Campaign/CampaignHarness",
             swiftSettings: settings),
         .executableTarget(
             name: "campaign", dependencies: ["CampaignCore", "CampaignHarness", "ClusterModel", argumentParser], path: "Campaign/Campaign",
@@ -252,6 +253,6 @@ let package = Package(
         tests("NodeRuntimeTests", ["NodeRuntime", "ClusterModel"]),
         tests("ConsoleTests", ["Console", "LineProtocol", "ClusterModel"]),
         // Whole clusters of the built program: it must be there when they run.
-        tests("ClusterTests", ["ddbnode", "LineProtocol", "MySQLProtocol", "Replication", "ClusterModel", "CSystem", "CMariaDB"]),
+        tests("ClusterTests", ["ddbnode", "Digests", "LineProtocol", "MySQLProtocol", "Replication", "ClusterModel", "CSystem", "CMariaDB"]),
     ] + fuzzed
 )

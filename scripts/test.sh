@@ -14,6 +14,7 @@ usage: scripts/test.sh [tier ...]
   faults    scripts/faults.sh, short: a cluster under faults, and a check of all that clients were told
   suite     scripts/suite.sh, short: some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers   scripts/compatibility.sh, short: some tests of Python's frameworks and of MariaDB's client library, through nodes and straight at a server
+  capture   scripts/capture.sh: nothing can be read in the traffic of a busy cluster; needs root
   fuzz      scripts/fuzz.sh, a minute each: the parsers of what comes from outside
   benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
 
@@ -93,6 +94,17 @@ drivers() {
     tail -n 6 .build/test-drivers.log
 }
 
+capture() {
+    say "== capture"
+    local status=0
+    DDBNODE=$root/.build/debug/ddbnode scripts/capture.sh || status=$?
+    case $status in
+        0) ;;
+        77) say "== skipped: capture"; tiers=("${tiers[@]/capture/}") ;;
+        *) fail "the capture failed" ;;
+    esac
+}
+
 # Folders in memory, where there is room for them: hundreds of databases are made, written to and deleted.
 in_memory() {
     local free
@@ -103,7 +115,7 @@ in_memory() {
 
 cd "$root"
 tiers=("$@")
-[ ${#tiers[@]} -gt 0 ] || tiers=(lint pure database cluster faults suite drivers fuzz benchmark)
+[ ${#tiers[@]} -gt 0 ] || tiers=(lint pure database cluster faults suite drivers capture fuzz benchmark)
 case " ${tiers[*]} " in *" --help "* | *" -h "*) usage; exit 0 ;; esac
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
 packages+=(tmux systemd)
@@ -115,13 +127,13 @@ for tier in "${tiers[@]}"; do
     case $tier in
         lint) lint; continue ;;
         fuzz) say "== fuzz"; scripts/fuzz.sh || fail "a parser failed"; continue ;;
-        pure | database | cluster | faults | suite | drivers | benchmark) ;;
+        pure | database | cluster | faults | suite | drivers | capture | benchmark) ;;
         *) usage >&2; exit 2 ;;
     esac
     [ -n "$built" ] || build
     built=yes
     case $tier in
-        cluster | faults | suite | drivers | benchmark) "$tier" ;;
+        cluster | faults | suite | drivers | capture | benchmark) "$tier" ;;
         *) run "$tier" "^(${!tier})\\." ;;
     esac
 done

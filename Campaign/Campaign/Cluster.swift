@@ -204,7 +204,7 @@ final class Cluster {
     /// What `ddbnode verify` has against the nodes; nil: nothing.
     func verify() throws(Failure) -> Violation? {
         let log = work + "/verify.log"
-        let code = try Processes.run([ddbnode, "verify", "\(nodes[1].address)", "campaign"], log: log, within: 120_000)
+        let code = try Processes.run([ddbnode, "verify", "\(nodes[1].address)", "campaign", "--tls"], log: log, within: 120_000)
         guard code != 0 else { return nil }
         return Violation(.notVerified, nil, "ddbnode verify ended with \(code):\n\(Files.text(log) ?? "")")
     }

@@ -1,6 +1,8 @@
 package import ClusterModel
+import EventLoop
 import Glibc
 package import LineProtocol
+import TLS
 
 /// Why a request has no reply.
 package struct NoReply: Error {
@@ -56,16 +58,20 @@ extension Requester {
     }
 }
 
-/// One connection to a node: a blocking socket, and lines.
+/// One connection to a node: a blocking socket, and lines by TLS.
 package final class Client: Requester {
     /// Longer than a node takes to say that it can't tell (`replication.ackTimeoutMs`, `failover.clientWaitMs`).
     package static let replySecondsMax = 8
 
+    private static let context = Result { () throws(TransportError) in try TLSContext.toServer() }
+
     private let descriptor: Int32
+    private let transport: BlockingTransport
     private var reader = ReplyReader(lineBytesMax: 16 << 20)
-    private var chunk = [UInt8](repeating: 0, count: 65536)
+    private var chunk = [UInt8](repeating: 0, count: BlockingTransport.chunkBytesMax)
 
     package init(_ address: NodeAddress, secondsMax: Int = replySecondsMax) throws(NoReply) {
+        transport = BlockingTransport(try Self.secure { try Self.context.get().transport() })
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw .ofCall("socket") }
         // Bounds connect() as well.
@@ -73,6 +79,12 @@ package final class Client: Requester {
         // Whole by now, it is closed as any.
         guard Self.connect(descriptor, address) else { throw .ofCall("connect") }
         Self.limit(descriptor, seconds: secondsMax)
+        try write(try Self.secure(transport.begin))
+        while !transport.isReady { try receive() }
+    }
+
+    private static func secure<Value>(_ step: () throws -> Value) throws(NoReply) -> Value {
+        do { return try step() } catch { throw NoReply(words: "TLS: \(error)") }
     }
 
     deinit { close(descriptor) }
@@ -110,7 +122,9 @@ package final class Client: Requester {
         while !isOver(try event()) {}
     }
 
-    private func send(_ bytes: [UInt8]) throws(NoReply) {
+    private func send(_ bytes: [UInt8]) throws(NoReply) { try write(try Self.secure { try transport.sealed(bytes) }) }
+
+    private func write(_ bytes: [UInt8]) throws(NoReply) {
         var rest = bytes[...]
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
@@ -127,11 +141,17 @@ package final class Client: Requester {
             } catch {
                 throw NoReply(words: "no reply of the protocol: \(error)")
             }
-            let count = recv(descriptor, &chunk, chunk.count, 0)
-            if count < 0, errno == EINTR { continue }
-            guard count != 0 else { throw NoReply(words: "the connection was closed") }
-            guard count > 0 else { throw .ofCall("recv") }
-            chunk.withUnsafeBytes { reader.append(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
+            try receive()
         }
+    }
+
+    private func receive() throws(NoReply) {
+        let count = recv(descriptor, &chunk, chunk.count, 0)
+        if count < 0, errno == EINTR { return }
+        guard count != 0 else { throw NoReply(words: "the connection was closed") }
+        guard count > 0 else { throw .ofCall("recv") }
+        let opened = try Self.secure { try transport.open(chunk[..<count]) }
+        try write(opened.answer)
+        opened.bytes.withUnsafeBytes { reader.append($0) }
     }
 }

@@ -16,6 +16,9 @@ package final class DriverClient: Requester {
         guard let mysql = mysql_init(nil) else { throw NoReply(words: "no memory for a driver") }
         self.mysql = mysql
         for option in [MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT] { _ = ddb_option_uint(mysql, option, Self.replySecondsMax) }
+        _ = ddb_option_flag(mysql, MYSQL_OPT_SSL_ENFORCE, 1)
+        // OpenSSL writes to the socket itself, whose node may have been killed.
+        signal(SIGPIPE, SIG_IGN)
         guard mysql_real_connect(mysql, nil, "campaign", nil, nil, 0, socket, 0) != nil else {
             throw NoReply(words: "connect: \(String(cString: mysql_error(mysql)))")
         }

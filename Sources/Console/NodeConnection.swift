@@ -2,6 +2,7 @@ import CSystem
 import ClusterModel
 import EventLoop
 import Glibc
+import TLS
 
 /// A blocking connection to a node; closed when released.
 final class NodeConnection {
@@ -23,8 +24,8 @@ final class NodeConnection {
     private static let connectSecondsMax = 10
 
     private let descriptor: Int32
-    private var transport: ConsoleTransport?
-    private var chunk = [UInt8](repeating: 0, count: ConsoleTransport.chunkBytesMax)
+    private var transport: BlockingTransport?
+    private var chunk = [UInt8](repeating: 0, count: BlockingTransport.chunkBytesMax)
 
     private init(descriptor: Int32) { self.descriptor = descriptor }
 
@@ -90,10 +91,10 @@ final class NodeConnection {
     }
 
     private func secure(by settings: ConsoleTLS, host: String) throws(Failure) {
-        let new: ConsoleTransport
+        let new: BlockingTransport
         let first: [UInt8]
         do throws(TransportError) {
-            new = try ConsoleTransport(settings, host: host)
+            new = BlockingTransport(try settings.transport(to: host))
             first = try new.begin()
         } catch {
             throw Failure(error)
@@ -140,7 +141,7 @@ final class NodeConnection {
             chunk.withUnsafeBytes { use(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
             return true
         }
-        let opened: ConsoleTransport.Opened
+        let opened: BlockingTransport.Opened
         do throws(TransportError) { opened = try transport.open(chunk[..<count]) } catch { throw Failure(error) }
         if !opened.answer.isEmpty { try sendPlain(opened.answer) }
         guard !opened.bytes.isEmpty else {

@@ -70,7 +70,7 @@ struct VerifyClient {
 
     private var command: String {
         let names = [options.scope.database, options.scope.table].compactMap { $0 }
-        return ([".verify"] + (names.isEmpty ? [] : [names.map { "`\($0.replacing("`", with: "``"))`" }.joined(separator: ".")])).joined(
+        return ([".verify"] + (names.isEmpty ? [] : [names.map(Quoting.name).joined(separator: ".")])).joined(
             separator: " ")
     }
 

@@ -12,7 +12,7 @@ package struct VerifyScope: Equatable, Sendable {
 
     /// Reads `database` or `database.table`, each as it is or between backquotes, a backquote in it doubled; nil for anything else.
     package init?(_ text: String) {
-        var rest = Substring(text)
+        var rest = text.unicodeScalars[...]
         guard let database = Self.name(&rest) else { return nil }
         self.database = database
         guard !rest.isEmpty else {
@@ -23,9 +23,9 @@ package struct VerifyScope: Equatable, Sendable {
         self.table = table
     }
 
-    private static func name(_ rest: inout Substring) -> String? {
+    private static func name(_ rest: inout Substring.UnicodeScalarView) -> String? {
         guard rest.first == "`" else {
-            let name = rest.prefix { $0 != "." && $0 != "`" && !$0.isWhitespace }
+            let name = rest.prefix { $0 != "." && $0 != "`" && !$0.properties.isWhitespace }
             rest = rest[name.endIndex...]
             return name.isEmpty ? nil : String(name)
         }
@@ -33,9 +33,9 @@ package struct VerifyScope: Equatable, Sendable {
         var name = ""
         while let next = rest.popFirst() {
             if next != "`" {
-                name.append(next)
+                name.unicodeScalars.append(next)
             } else if rest.first == "`" {
-                name.append(rest.removeFirst())
+                name.unicodeScalars.append(rest.removeFirst())
             } else {
                 return name.isEmpty ? nil : name
             }

@@ -22,7 +22,8 @@ enum ClientAccount {
     /// Asks the server who is logged in, since it takes a name in quotes for the one without; then `question`. `done` hears why a client may not be that,
     /// or what the server said against the question.
     static func check(
-        _ connection: MariaDBConnection, asking question: String?, done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
+        _ connection: MariaDBConnection, asking question: String?, isNodesUser: Bool,
+        done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
     ) {
         var user: String?
         connection.query("SELECT CURRENT_USER()") { if case .success(let found) = $0 { user = found.first } }
@@ -34,7 +35,10 @@ enum ClientAccount {
                 done(.success(question.map { _ in error }))
             case .failure(let error): done(.failure(error))
             case .success(let found):
-                guard let user, let definition = found.first, !isReserved(user), !isTrusting(definition) else { return done(.failure(notForClients)) }
+                guard let user, let definition = found.first else { return done(.failure(notForClients)) }
+                // No proof is noted, so the connection stays this client's alone.
+                if isNodesUser, isTrusting(definition) { return ask(question, connection, done) }
+                guard !isReserved(user), !isTrusting(definition) else { return done(.failure(notForClients)) }
                 // A server that looks no names up takes whoever comes by its socket for local.
                 if connection.target.account.host != nil, user.hasSuffix("@localhost") { return done(.failure(notFromThere)) }
                 connection.isByPasswordAlone = isByPasswordAlone(definition)

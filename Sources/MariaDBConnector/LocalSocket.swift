@@ -4,7 +4,16 @@ import SystemIO
 
 /// A look at a Unix socket before libmariadb connects to it: where it can't, it closes the descriptor twice, and the second time may hit what
 /// another thread has just opened.
-enum LocalSocket {
+package enum LocalSocket {
+    /// Whether the other end runs as this process's system user. False for TCP, whose user is -1.
+    ///
+    /// Source: unix(7), `SO_PEERCRED`
+    package static func isSameUser(_ descriptor: Int32) -> Bool {
+        var peer: (process: pid_t, user: uid_t, group: gid_t) = (0, .max, .max)
+        var size = socklen_t(MemoryLayout.size(ofValue: peer))
+        return getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.user == geteuid()
+    }
+
     /// Why nobody can be reached there; nil when a server holds the socket. It hears nothing of the look.
     static func problem(_ path: String) -> DatabaseError? {
         do throws(SystemError) {

@@ -7,6 +7,10 @@ package protocol LoginRelay: AnyObject {
     var attributes: [UInt8] { get }
     /// What it has answered already: to a salt of the node's own, or to the one before; nil where that is not by `mysql_native_password`.
     var nativeAnswer: NativeAnswer? { get }
+    /// It came by a Unix socket and runs as the node's own system user: what the system tells the server of the node is true of it, too.
+    var isNodesUser: Bool { get }
+    /// Since when it owes an answer, by the loop's clock; nil: it owes none.
+    var askedMs: Int? { get }
     /// The server's question, as it came; `answer` is called once, with nil where the client is gone.
     func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void)
 }

@@ -38,6 +38,8 @@ package final class MariaDBConnection: ChannelHandler {
     var fileSequence: UInt8 = 0
     /// Its statement waits for more of a file.
     package internal(set) var isReadingFile = false
+    /// Its client is gone: a statement that asks for a file would wait for ever, and is broken off.
+    package var isOrphaned = false
     private var status: ServerStatus
     private var isPaused = false
     private var isDelivering = false
@@ -241,6 +243,7 @@ package final class MariaDBConnection: ChannelHandler {
         case .prepared(let statement): prepared(statement, sink)
         case .wantsFile(let name):
             guard target.account.options.sendsFiles else { return lose(DatabaseError.malformed) }
+            guard !isOrphaned else { return lose(DatabaseError.lost) }
             // Behind the question's packet, which was the reply's first.
             (fileSequence, isReadingFile) = (2, true)
             sink.wantsFile(name)
@@ -355,6 +358,7 @@ package final class MariaDBConnection: ChannelHandler {
     package func inputEnded() { lose(DatabaseError.lost) }
 
     package func ended(_ end: ChannelEnd) {
+        drained()
         guard end != .closedHere else { return }
         failAll(DatabaseError.lost)
     }

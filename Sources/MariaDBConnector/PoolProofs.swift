@@ -18,7 +18,7 @@ extension ConnectionPool {
         }
     }
 
-    /// The same for a client that answers the server's questions itself.
+    /// The same for a client that answers the server's questions itself. The node's own system user may have a `unix_socket` account, too.
     package func logIn(_ account: DatabaseAccount, _ relay: (any LoginRelay)?, done: @escaping (Result<ProvenLogin, PoolError>) -> Void) {
         prove(account, nil, relay, done)
     }
@@ -47,7 +47,7 @@ extension ConnectionPool {
             case .success(let connection):
                 connection.rightsAge = age
                 retry.reached()
-                ClientAccount.check(connection, asking: proof.question) { [self] found in
+                ClientAccount.check(connection, asking: proof.question, isNodesUser: proof.relay?.isNodesUser ?? false) { [self] found in
                     // What is known of the account by now makes it another one for the pool.
                     budget.use(number, proof.account.owner, -1)
                     use(connection)

@@ -3,9 +3,6 @@ package enum SQLText {
     /// `USE` of a database whose name may hold anything.
     package static func use(_ database: [UInt8]) -> [UInt8] { Array("USE ".utf8) + quoted(name: database) }
 
-    /// A name that may hold anything, between backquotes.
-    package static func quoted(name: String) -> String { "`\(name.replacing("`", with: "``"))`" }
-
     /// A string that may hold anything, in hexadecimal: it reads the same in every sql_mode.
     /// - Parameter charset: what the text is in.
     package static func literal(_ text: [UInt8], in charset: String = "utf8mb4") -> String {
@@ -24,8 +21,14 @@ package enum SQLText {
         return words.map { String(decoding: $0, as: UTF8.self).uppercased() }.joined(separator: " ")
     }
 
+    /// A name in whatever character set the connection has, between backquotes. The server reads that name, or finds a syntax error.
+    ///
+    /// In gbk, big5 and sjis a backquote can be the second byte of a character, so behind a byte above 127 it may or may not count.
     package static func quoted(name: [UInt8]) -> [UInt8] {
         let quote = UInt8(ascii: "`")
-        return [quote] + name.flatMap { $0 == quote ? [quote, quote] : [$0] } + [quote]
+        if zip(name, name.dropFirst()).contains(where: { $0 >= 0x80 && $1 == quote }) { return Array("``*/ an ambiguous backquote in a name".utf8) }
+        // Where the closing one does not count, the one in the comment does.
+        let end = name.last ?? 0 >= 0x80 ? "`/*`*/" : "`"
+        return [quote] + name.flatMap { $0 == quote ? [quote, quote] : [$0] } + end.utf8
     }
 }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The SQL that mariadbd runs before it takes connections (`--init-file`): the node's accounts, exactly as they are to be.
 ///
 /// It runs with all rights whatever `read_only` says, a statement a line. An error in it stops the rest but not the server,
@@ -24,21 +26,12 @@ package enum AccountScript {
             guard ServerPaths.isSpeakable(account.name), ServerPaths.isSpeakable(account.password),
                 account.privileges.allSatisfy(ServerPaths.isSpeakable)
             else { throw .unwritable(what: "the name, password or a privilege of the account \"\(account.name)\"") }
-            let user = "\(quoted(account.name))@'localhost'"
+            let user = "\(Quoting.text(account.name))@'localhost'"
             // Every account may set its own password, and replicates that. It then changes the first of two: by the other the node still logs in.
-            let password = "mysql_native_password USING PASSWORD(\(quoted(account.password)))"
+            let password = "mysql_native_password USING PASSWORD(\(Quoting.text(account.password)))"
             statements.append("\(replacing ? "CREATE OR REPLACE" : "ALTER") USER \(user) IDENTIFIED VIA \(password) OR \(password)")
             statements += account.privileges.map { "GRANT \($0) TO \(user)" }
         }
         return statements
-    }
-
-    static func quoted(_ text: String) -> String {
-        var result = "'"
-        for character in text.unicodeScalars {
-            if character == "'" || character == "\\" { result.unicodeScalars.append("\\") }
-            result.unicodeScalars.append(character)
-        }
-        return result + "'"
     }
 }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Where a server is, and who logs in there.
 package struct ServerLogin: Sendable {
     package enum Address: Sendable {
@@ -25,8 +27,7 @@ package struct ServerLogin: Sendable {
         var lines = ""
         for (name, value) in place + [("user", user), ("password", password)] {
             guard ServerPaths.isSpeakable(value) || value.isEmpty else { throw .unwritable(what: "the address or account of the database") }
-            let quoted = value.replacing("\\", with: "\\\\").replacing("\"", with: "\\\"")
-            lines += "\(name)=\"\(quoted)\"\n"
+            lines += "\(name)=\(Quoting.text(value, in: "\""))\n"
         }
         return ["mariadb-backup", "mariadb-dump", "client"].map { "[\($0)]\n\(lines)" }.joined()
     }

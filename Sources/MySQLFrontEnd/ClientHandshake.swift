@@ -1,3 +1,4 @@
+import EventLoop
 import MariaDBConnector
 import MySQLProtocol
 
@@ -5,11 +6,14 @@ import MySQLProtocol
 final class ClientHandshake: LoginRelay {
     let attributes: [UInt8]
     private(set) var nativeAnswer: NativeAnswer?
+    var isNodesUser = false
     private let send: ([UInt8], UInt8) -> Void
     /// Of the client's last packet.
     private var sequence: UInt8
     private(set) var salt: [UInt8]?
-    private var answer: (([UInt8]?) -> Void)?
+    private var answer: (([UInt8]?) -> Void)? { didSet { askedMs = answer.map { _ in EventLoop.nowMs() } } }
+    private(set) var askedMs: Int?
+    private var isGone = false
 
     init(attributes: [UInt8], _ nativeAnswer: NativeAnswer?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
         (self.attributes, self.nativeAnswer, self.sequence, self.send) = (attributes, nativeAnswer, sequence, send)
@@ -20,6 +24,7 @@ final class ClientHandshake: LoginRelay {
     var isAsking: Bool { answer != nil }
 
     func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
+        guard !isGone else { return answer(nil) }
         self.answer = answer
         // Clients answer to the last salt they were given when they log in again.
         if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.plugin {
@@ -37,6 +42,7 @@ final class ClientHandshake: LoginRelay {
 
     /// The client is gone.
     func leave() {
+        isGone = true
         answer?(nil)
         answer = nil
     }

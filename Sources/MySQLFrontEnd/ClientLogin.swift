@@ -76,6 +76,7 @@ extension MySQLFrontEnd {
         done: @escaping (ReplyError?, UInt8) -> Void
     ) {
         let handshake = ClientHandshake(attributes: attributes, answer, sequence: sequence) { [unowned self] in replies.send($0, sequence: $1) }
+        handshake.isNodesUser = LocalSocket.isSameUser(channel.descriptor)
         state = .loggingIn(handshake)
         session.logIn(user: String(decoding: user, as: UTF8.self), options, handshake) { [self] error in
             guard channel.isOpen else { return }

@@ -18,10 +18,10 @@ final class CompressedStream: TurnEndWork {
 
     // MARK: From the client
 
-    /// Calls `body` with what it sent, as much as is whole; false where that is no compressed stream.
-    func take(_ bytes: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
+    /// Calls `body` with what it sent, as much as is whole; false where that is no compressed stream, or inflates to more than `bytesMax`.
+    func take(_ bytes: UnsafeRawBufferPointer, bytesMax: Int, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
         input.append(contentsOf: bytes)
-        var start = 0
+        var (start, room) = (0, bytesMax)
         while input.count - start >= Self.headBytes {
             let count = length(at: start), whole = length(at: start + 4)
             let end = start + Self.headBytes + count
@@ -33,13 +33,17 @@ final class CompressedStream: TurnEndWork {
             if whole == 0 {
                 piece.withUnsafeBytes(body)
             } else {
-                guard let plain = Compression.inflated(piece, count: whole) else { return false }
+                room -= whole
+                guard room >= 0, let plain = Compression.inflated(piece, count: whole) else { return false }
                 plain.withUnsafeBytes(body)
             }
         }
-        input.removeSubrange(..<start)
+        if start > 0 { input = Array(input[start...]) }
         return true
     }
+
+    /// Of a piece that is not whole yet.
+    var heldBytes: Int { input.count }
 
     private func length(at offset: Int) -> Int { Int(input[offset]) | Int(input[offset + 1]) << 8 | Int(input[offset + 2]) << 16 }
 

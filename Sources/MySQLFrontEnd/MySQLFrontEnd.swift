@@ -4,6 +4,7 @@ import LineProtocol
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
+import NodeLogging
 import Sessions
 import SystemIO
 import TLS
@@ -64,9 +65,14 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     func received(_ bytes: UnsafeRawBufferPointer) {
         if case .over = state { return }
+        // It says that it has something, or good-bye: then its connection ends, too.
+        if case .feeding = state { return }
         let isInStep = replies.isInStep
         if let compression = replies.compression {
-            guard compression.take(bytes, { packets.append($0) }) else { return channel.close() }
+            guard compression.take(bytes, bytesMax: service.requestRoomBytes, { packets.append($0) }) else {
+                service.log.warning("a client was disconnected whose compressed requests are damaged, or beyond limits.allRequestBytes")
+                return channel.close()
+            }
         } else {
             packets.append(bytes)
         }
@@ -74,11 +80,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         switch state {
         case .greeted: readLogin()
         case .loggingIn(let handshake): readAnswer(handshake)
-        case .serving, .over: break
-        case .feeding:
-            // It says that it has something, or good-bye: then its connection ends, too.
-            _ = try? packets.next { _, _ in }
-            return
+        case .serving, .feeding, .over: break
         }
         session.received(isInStep: isInStep)
     }
@@ -258,7 +260,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     // MARK: Control
 
     func lastRequest() -> ClientRequest? { nil }
-    var unreadBytes: Int { packets.heldBytes + longBytes }
+    var unreadBytes: Int { packets.heldBytes + longBytes + (replies.compression?.heldBytes ?? 0) }
     /// The client is told, and goes: it could not know which of its requests was skipped.
     func dropUnfinished() -> Bool {
         guard case .serving = state else { return false }

@@ -28,6 +28,9 @@ package import TLS
     /// Nil on a witness, and before the node has a role.
     package var database: NodeDatabase?
     package var isStopping = false
+    /// What clients are shown, as PEM; nil until it was loaded.
+    private var certificates: [UInt8]?
+    private var certificateWarning: String?
 
     package init(_ loop: EventLoop, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog) throws(StoredProblem) {
         self.loop = loop
@@ -111,7 +114,18 @@ package import TLS
         do throws(TransportError) { try encryption.serve(clients) } catch {
             throw ClientCertificates.Problem(description: "TLS for clients can't be set up: \(error); see the settings below \"tls\"")
         }
-        if let words = certificateWords { log.warning("the certificate that clients see", ["state": words]) }
+        if let former = certificates, former != clients?.identity.certificates ?? [] {
+            log.record("the certificate was changed", ["days_left": certificateDays.map { "\($0)" } ?? "-"])
+        }
+        certificates = clients?.identity.certificates ?? []
+        watchCertificate()
+    }
+
+    /// Warns whenever there is something new to say of the certificate's end: once a day during its last thirty.
+    package func watchCertificate() {
+        let words = certificateWords
+        if let words, words != certificateWarning { log.warning("the certificate that clients see", ["state": words]) }
+        certificateWarning = words
     }
 
     /// Until the certificate that clients see ends; nil: they see none.

@@ -14,12 +14,14 @@ package final class AuditLog: Sendable {
         package let what: String
         /// A JSON object of texts.
         package let details: String
+        fileprivate var isAnybodys = false
     }
 
     /// So many are kept in memory.
     static let lastMax = 100
     /// Lines that wait for a disk that hangs; what comes beyond is counted.
     private static let waitingMax = 1000
+    private static let valueBytesMax = 1024
     /// Of the end of a file that was there before.
     private static let readBytesMax = 64 << 10
 
@@ -43,6 +45,7 @@ package final class AuditLog: Sendable {
 
     private let state = Mutex(State())
     private let file = File()
+    private let overflow = File()
     private let queue = DispatchQueue(label: "ddbnode.audit")
 
     package init() {}
@@ -50,8 +53,8 @@ package final class AuditLog: Sendable {
     /// Writes to the file from now on, behind what it holds. Of what is there half of `bytesMax` is kept when that is reached, in a second file.
     package func begin(_ path: String, bytesMax: Int) throws(SystemError) {
         let earlier = try Self.end(of: path)
-        file.path = path
-        try open()
+        (file.path, overflow.path) = (path, path + ".overflow")
+        try open(file)
         state.withLock { state in
             state.last = Array((earlier.suffix(Self.lastMax) + state.last).suffix(Self.lastMax))
             state.bytesMax = bytesMax
@@ -67,14 +70,20 @@ package final class AuditLog: Sendable {
     package var trouble: String? { state.withLock(\.trouble) }
 
     /// Never waits. No secret may stand in `fields`.
-    package func add(_ what: String, _ fields: [(String, String)]) {
+    /// - Parameter isAnybodys: it takes no operator to cause this line, so there may be any number of them. They get half of each room, and push no other
+    ///   lines out; what the file has no room for goes to one beside it.
+    package func add(_ what: String, _ fields: [(String, String)], isAnybodys: Bool = false) {
         let time = WallClock.text()
-        let event = Event(time: time, what: what, details: LineLogHandler.json(fields))
+        let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
+        let event = Event(time: time, what: what, details: LineLogHandler.json(fields), isAnybodys: isAnybodys)
         let mayWait = state.withLock { state in
-            if state.last.count == Self.lastMax { state.last.removeFirst() }
+            if state.last.count == Self.lastMax {
+                let anybodys = state.last.indices.filter { state.last[$0].isAnybodys }
+                state.last.remove(at: anybodys.count < Self.lastMax / 2 ? 0 : anybodys[0])
+            }
             state.last.append(event)
             guard state.bytesMax != nil else { return false }
-            guard state.waiting < Self.waitingMax else {
+            guard state.waiting < Self.waitingMax / (isAnybodys ? 2 : 1) else {
                 state.dropped += 1
                 return false
             }
@@ -82,7 +91,7 @@ package final class AuditLog: Sendable {
             return true
         }
         guard mayWait else { return }
-        queue.async { self.write([("time", time), ("event", what)] + fields) }
+        queue.async { self.write([("time", time), ("event", what)] + fields, isAnybodys: isAnybodys) }
     }
 
     /// Waits until everything so far is written, at most so long.
@@ -94,7 +103,7 @@ package final class AuditLog: Sendable {
 
     // MARK: The file
 
-    private func write(_ fields: [(String, String)]) {
+    private func write(_ fields: [(String, String)], isAnybodys: Bool) {
         let (dropped, bytesMax) = state.withLock { state in
             state.waiting -= 1
             defer { state.dropped = 0 }
@@ -102,13 +111,14 @@ package final class AuditLog: Sendable {
         }
         var lines = LineLogHandler.json(fields) + "\n"
         if dropped > 0 { lines += LineLogHandler.json([("time", WallClock.text()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n" }
+        let file = isAnybodys && file.bytes > bytesMax / 4 && !isMoved(file) ? overflow : file
         let bytes = Array(((file.isBroken ? "\n" : "") + lines).utf8)
         do throws(SystemError) {
             if file.bytes + bytes.count > bytesMax / 2 {
                 guard rename(file.path, file.path + ".old") == 0 || errno == ENOENT else { throw SystemError("rename") }
-                try open()
-            } else if isMoved {
-                try open()
+                try open(file)
+            } else if isMoved(file) {
+                try open(file)
             }
             try FileIO.write(bytes, to: file.descriptor)
             file.bytes += bytes.count
@@ -125,12 +135,12 @@ package final class AuditLog: Sendable {
     }
 
     /// Somebody else keeps the files short.
-    private var isMoved: Bool {
+    private func isMoved(_ file: File) -> Bool {
         var (own, there) = (stat(), stat())
         return fstat(file.descriptor, &own) != 0 || stat(file.path, &there) != 0 || own.st_ino != there.st_ino
     }
 
-    private func open() throws(SystemError) {
+    private func open(_ file: File) throws(SystemError) {
         let new = Glibc.open(file.path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0o600)
         guard new >= 0 else { throw SystemError("open") }
         if file.descriptor >= 0 { close(file.descriptor) }

@@ -39,13 +39,13 @@ package struct NodeLog: Sendable {
     package func error(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, words(), fields) }
 
     /// The same, and what no operator may miss is on record besides, whatever the level.
-    package func record(_ words: String, _ fields: Fields = [:], as weight: Weight = .notice) {
+    package func record(_ words: String, _ fields: Fields = [:], as weight: Weight = .notice, isAnybodys: Bool = false) {
         switch weight {
         case .notice: notice(words, fields)
         case .warning: warning(words, fields)
         case .error: error(words, fields)
         }
-        AuditLog.node.add(words, fields.map { ($0.key, $0.value) })
+        AuditLog.node.add(words, fields.map { ($0.key, $0.value) }, isAnybodys: isAnybodys)
     }
 
     private func log(_ level: Logger.Level, _ words: @autoclosure () -> String, _ fields: Fields) {

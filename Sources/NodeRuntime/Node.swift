@@ -251,6 +251,7 @@ import Verifying
             clients.tick()
             databaseWatch.tick()
             search.tick()
+            context.watchCertificate()
             log.tellRepeats()
             sweepLater()
         }

@@ -28,7 +28,8 @@ extension ClientSession {
     private func operate(_ command: String, _ ask: @escaping @LoopActor @Sendable (any ClientHost, @escaping ClientHost.Done) -> Void) {
         ifAdministrator { [self] error in
             guard let error else { return service.ask(ask) { [self] in operated(command, $0) } }
-            operated(command, .failure(error))
+            noteOperator(command, error, isAnybodys: true)
+            answer(error)
         }
     }
 
@@ -44,8 +45,8 @@ extension ClientSession {
     }
 
     /// - Parameter error: why it was refused, or failed.
-    func noteOperator(_ command: String, _ error: ReplyError?) {
-        service.log.record("an operator's command", ["command": command, "by": who, "answer": error?.text ?? "ok"])
+    func noteOperator(_ command: String, _ error: ReplyError?, isAnybodys: Bool = false) {
+        service.log.record("an operator's command", ["command": command, "by": who, "answer": error?.text ?? "ok"], isAnybodys: isAnybodys)
     }
 
     func tellEvents() {
@@ -69,7 +70,7 @@ extension ClientSession {
 
     /// In words, for the record.
     var who: String {
-        let place = client?.agreement == nil ? "\(client?.host ?? PeerHost(bytes: []))" : "\(client?.host ?? PeerHost(bytes: [])) by TLS"
+        let place = client?.agreement == nil ? "\(host)" : "\(host) by TLS"
         switch standing {
         case .folder: return "the node's own machine, by its data folder"
         case .secret: return "who knows the cluster's secret, from \(place)"
@@ -81,7 +82,7 @@ extension ClientSession {
     func tellWho() {
         ifAdministrator { [self] error in
             answer([
-                .text("user", local.account?.user ?? "-"), .text("from", client?.remoteAddress ?? "local"),
+                .text("user", local.account?.user ?? "-"), .text("from", remoteAddress ?? "local"),
                 .text("by", standing.word(local.account != nil)),
                 .text("tls", client?.agreement?.version ?? "off"), .text("operator", error == nil ? "yes" : "no"),
             ])

@@ -14,7 +14,7 @@ extension ClientSession {
 
     /// It reads the binlog from now on.
     package func becameReplica(serverID: UInt32) {
-        service.common.replicas.enter(number, serverID: serverID, address: client?.remoteAddress ?? "127.0.0.1")
+        service.common.replicas.enter(number, serverID: serverID, address: remoteAddress ?? "127.0.0.1")
         isReplica = true
     }
 

@@ -13,6 +13,9 @@ enum ClientLoad {
 }
 
 extension ClientService {
+    /// How many more bytes of requests a client may have held now.
+    package var requestRoomBytes: Int { max(0, settings.limits.requestMemoryBytes - common.requestBytes) + ClientLoad.freeBytes }
+
     /// Who doesn't read what it asked for holds memory, and a connection of the database.
     func sweepUnread() {
         let old = EventLoop.nowMs() - ClientLoad.unreadMs

@@ -10,16 +10,17 @@ import TLS
 
 /// Who a client is.
 extension ClientSession {
-    var isAllowed: Bool { isAuthenticated || isOperator || service.settings.authentication == .none }
+    package var isAllowed: Bool { isAuthenticated || isOperator || service.settings.authentication == .none }
 
     var authRequired: ReplyError { ReplyError(.authRequired, "say who you are first: .auth <user> <password>") }
 
     func authenticate(_ user: [UInt8], _ password: [UInt8]) {
         let account = DatabaseAccount(
-            user: String(decoding: user, as: UTF8.self), password: String(decoding: password, as: UTF8.self), host: client?.remoteAddress)
+            user: String(decoding: user, as: UTF8.self), password: String(decoding: password, as: UTF8.self), host: remoteAddress)
         guard service.settings.authentication == .accounts else {
             return answer(ReplyError(.auth, "this node asks for no user and password (authentication is \"none\")"))
         }
+        guard !isOverdue else { return turnOut(.noLogin) }
         forget()
         // An account without a password is proved by nothing.
         guard !password.isEmpty else { return refuseLogin(account.user) }
@@ -47,6 +48,7 @@ extension ClientSession {
     }
 
     private func logInLater(_ again: @escaping () -> Void) {
+        isLoggingIn = true
         service.loop.after(milliseconds: Self.retryMs) { [weak self] in if self?.isConnected ?? false { again() } }
     }
 
@@ -63,7 +65,7 @@ extension ClientSession {
 
     /// The database decides, by a login of this account's own. In a change of master it may be down for a moment: that is waited for, as by statements.
     private func logIn(_ account: DatabaseAccount, waitingUntilMs dueMs: Int, again: (() -> Void)? = nil) {
-        let (number, host, hasFailed) = (number, client?.host ?? PeerHost(bytes: []), hasGuessed)
+        let (number, host, hasFailed) = (number, host, hasGuessed)
         isLoggingIn = true
         service.ask {
             $0.logins.logIn(number, as: account, from: host, hasFailed: hasFailed, done: $1)
@@ -95,15 +97,16 @@ extension ClientSession {
 
     private func noteFailure(of user: String) {
         AuditLog.node.add(
-            "a login failed", [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", client?.remoteAddress ?? "this machine")])
+            "a login failed", [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine")],
+            isAnybodys: true)
     }
 
     // MARK: Clients that answer the database themselves
 
     /// `done` hears why it may not log in, or nil. Who was logged in before, still is where it may not.
     package func logIn(user: String, _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping (ReplyError?) -> Void) {
-        let account = DatabaseAccount(user: user, password: "", host: client?.remoteAddress, options: options)
-        let (number, host, hasFailed) = (number, client?.host ?? PeerHost(bytes: []), hasGuessed)
+        let account = DatabaseAccount(user: user, password: "", host: remoteAddress, options: options)
+        let (number, host, hasFailed) = (number, host, hasGuessed)
         isAuthenticated = false
         if !hasFailed, service.common.isQuiet, let again = service.recentLogin(account, relay.nativeAnswer, client?.agreement) {
             loggedIn(as: again)
@@ -133,7 +136,7 @@ extension ClientSession {
             guard isConnected else { return }
             let age = service.common.rights.value
             let isKnown = known.passwordHash != nil
-            service.pool.logIn(known, isKnown ? nil : relay) { [self] result in
+            prove(known, isKnown ? nil : relay) { [self] result in
                 switch result {
                 case .success(let login): service.recentLogins.note(login, of: known, age: age, nowMs: EventLoop.nowMs())
                 // What the client answered by itself is used up.
@@ -150,6 +153,20 @@ extension ClientSession {
         }
     }
 
+    private func prove(_ account: DatabaseAccount, _ relay: (any LoginRelay)?, done: @escaping (Result<ProvenLogin, PoolError>) -> Void) {
+        guard let relay else { return service.pool.logIn(account, nil, done: done) }
+        let placesMax = service.settings.pool.connectionsMax / RelayedLogins.poolShare / service.common.loops
+        service.relayedLogins.enter(relay, placesMax: placesMax) { [service] in
+            service.pool.logIn(account, relay) { result in
+                service.relayedLogins.leave(relay)
+                done(result)
+            }
+        } turnOut: { [self] hasBegun in
+            if !hasBegun { noteFailure(of: account.user) }
+            client?.close()
+        }
+    }
+
     private func loggedIn(as account: DatabaseAccount) {
         local.account = account.with(LoginOptions())
         isAuthenticated = true
@@ -159,7 +176,11 @@ extension ClientSession {
     private func tried(_ result: Result<ProvenLogin, PoolError>, _ user: String, _ host: PeerHost, _ done: @escaping (ReplyError?) -> Void) {
         var isWrong = false
         if case .failure(.refused(let error)) = result { isWrong = !error.isAccountsLimit }
-        if isWrong { service.common.noteGuess() }
+        if isWrong {
+            service.common.noteGuess()
+            // Also of a client that is gone: being asked again told it enough.
+            noteFailure(of: user)
+        }
         service.ask { [isWrong] (node, told: @escaping @LoopActor @Sendable (Bool) -> Void) in
             node.logins.tried(from: host, isWrong: isWrong) { told(true) }
         } done: { [self] _ in
@@ -175,7 +196,6 @@ extension ClientSession {
                 done(nil)
             case .failure(.refused(let error)):
                 hasGuessed = hasGuessed || isWrong
-                if isWrong { noteFailure(of: user) }
                 if let former { (local.account, isAuthenticated) = (former, true) }
                 service.loop.after(milliseconds: isWrong ? Self.wrongMs : 0) { done(error.reply) }
             case .failure(let error): done(service.reply(toLoginBy: error))
@@ -190,7 +210,7 @@ extension ClientSession {
         local.leaveLogin()
         isAuthenticated = false
         var account = login.account
-        if !login.isSealed(by: service.common.encryption.secrets) { (account.host, account.agreement) = (client?.remoteAddress, nil) }
+        if !login.isSealed(by: service.common.encryption.secrets) { (account.host, account.agreement) = (remoteAddress, nil) }
         logIn(account, waitingUntilMs: EventLoop.nowMs() + service.settings.failover.clientWaitMs)
     }
 }

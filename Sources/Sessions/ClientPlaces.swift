@@ -5,7 +5,7 @@ import NodeCore
 
 /// How many clients there is room for, whatever protocol they speak, and who holds a place for nothing.
 extension ClientService {
-    /// Time to log in, or to ask something else, where clients have accounts.
+    /// Time to log in, where clients have accounts, whatever is sent meanwhile.
     package static let loginMs = 10_000
     /// One address may hold this part of the places without having logged in.
     static let hostsShare = 4
@@ -34,7 +34,7 @@ extension ClientService {
     func stranger(_ session: ClientSession) -> ClientsInCommon.Stranger {
         let number = session.number
         return ClientsInCommon.Stranger(
-            session: number, host: session.client?.host ?? PeerHost(bytes: []),
+            session: number, host: session.host,
             giveUp: loop.callback { [weak self] in self?.giveUp(stranger: number) },
             leave: loop.callback { [weak self] in self?.turnOut(stranger: number) })
     }
@@ -63,16 +63,22 @@ extension ClientService {
     /// Clients that do not say who they are hold a place for a while only.
     private func sweepStrangers() {
         guard settings.authentication == .accounts else { return }
-        let old = EventLoop.nowMs() - Self.loginMs
-        for session in Array(sessions.values) where !session.isAllowed && session.isIdle && session.lastActiveMs < old {
-            session.turnOut(ReplyError(.idleTimeout, "no login came for \(Self.loginMs) ms; connect again, and say .auth <user> <password> first"))
-        }
+        // A login that waits for the database has limits of its own.
+        for session in Array(sessions.values) where session.isOverdue && !session.isLoggingIn { session.turnOut(.noLogin) }
     }
 }
 
+extension ReplyError {
+    static let noLogin = ReplyError(
+        .idleTimeout, "no login came for \(ClientService.loginMs) ms; connect again, and say .auth <user> <password> first")
+}
+
 extension ClientSession {
+    /// Its time to log in is over.
+    var isOverdue: Bool { !isAllowed && EventLoop.nowMs() - unprovenSinceMs > ClientService.loginMs }
+
     /// Ends it while nothing of it runs, and says why.
-    fileprivate func turnOut(_ error: ReplyError) {
+    func turnOut(_ error: ReplyError) {
         replies.failed(error)
         client?.closeWhenSent()
     }

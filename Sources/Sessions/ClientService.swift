@@ -28,6 +28,7 @@ package final class ClientService {
     var kinds = StatementKinds()
     var knownAccounts = KnownAccounts()
     var recentLogins = RecentLogins()
+    let relayedLogins: RelayedLogins
     /// What sessions look up beside their statements, as the node's administrator.
     let lookups: ControlConnection
     let leftCommits: OrphanedCommits
@@ -48,6 +49,7 @@ package final class ClientService {
         pool.retired = { [weak lanes] in lanes?.retire() }
         lookups = ControlConnection(loop)
         newcomers = Doorstep(loop, milliseconds: Doorstep.proofMs)
+        relayedLogins = RelayedLogins(loop)
         leftCommits = OrphanedCommits(pool)
         pool.lacking = { [weak self] in self?.spareConnectionLater() }
         tickLater()

@@ -17,6 +17,8 @@ package final class ClientSession: TurnEndWork {
     let number: UInt64
     /// Nil once it is gone.
     private(set) var client: (any FrontEnd)?
+    /// Where the client is, as found when it came: a broken connection has no address.
+    let host: PeerHost, remoteAddress: String?
     private(set) var replies: any ReplySink
     package let local: LocalSession
     /// Made when something is forwarded for the first time.
@@ -44,10 +46,12 @@ package final class ClientSession: TurnEndWork {
     /// How often the client sent something after it had all answers to what it sent before.
     private(set) var turn: UInt64 = 0
     var lost: LostState?
-    private var isReadingPaused = false
+    private(set) var isReadingPaused = false
     /// A login is under way: what comes behind it is read by what comes of it.
     private var awaitsLogin = false
-    var isAuthenticated = false
+    var isAuthenticated = false { didSet { if oldValue { unprovenSinceMs = EventLoop.nowMs() } } }
+    /// When it connected, or gave its last login up.
+    private(set) var unprovenSinceMs = EventLoop.nowMs()
     /// Whose session it is still, should its client fail to log in as another one.
     var former: DatabaseAccount?
     package var standing = ClientStanding.client { didSet { local.isOperator = isOperator } }
@@ -75,10 +79,8 @@ package final class ClientSession: TurnEndWork {
     private(set) var lastActiveMs = EventLoop.nowMs()
 
     init(_ service: ClientService, number: UInt64, _ client: any FrontEnd, _ replies: any ReplySink) {
-        self.service = service
-        self.number = number
-        self.client = client
-        self.replies = replies
+        (self.service, self.number, self.client, self.replies) = (service, number, client, replies)
+        (host, remoteAddress) = (client.host, client.remoteAddress)
         local = LocalSession(service, number: number, replies)
         local.nextRead = { [unowned self] in nextRead($0) }
     }
@@ -264,6 +266,7 @@ package final class ClientSession: TurnEndWork {
     // MARK: Statements
 
     private func perform(_ sql: [UInt8], _ form: StatementForm) {
+        guard isAllowed else { return answer(authRequired) }
         self.form = form
         if case .fetch(let cursor) = form { return fetch(cursor) }
         if case .fieldList = form {
@@ -289,7 +292,6 @@ package final class ClientSession: TurnEndWork {
     private static let attemptMs = 20
 
     func attempt(_ sql: [UInt8], isFirst: Bool = false) {
-        guard isAllowed else { return answer(authRequired) }
         if let refusal = service.node.dataRefusal { return answer(refusal) }
         if service.isStopping { return answer(ReplyError(.shuttingDown, "this node is stopping; connect to another one")) }
         let (mode, other) = modes

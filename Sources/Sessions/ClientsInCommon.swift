@@ -21,7 +21,7 @@ package final class ClientsInCommon: Sendable {
     private let guessedMs = Atomic<Int>(Int.min / 2)
     private let shortages = Mutex(Shortages())
     private let lastSession = Atomic<UInt64>(0)
-    private let loops: Int
+    let loops: Int
     private let arriving = Atomic<Int>(0)
     private let places = Mutex(Places())
 

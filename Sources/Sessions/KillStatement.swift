@@ -56,7 +56,7 @@ extension ReplyError {
 extension ClientService {
     package func perform(_ kill: SessionKill) -> SessionKill.Outcome {
         guard let session = sessions.values.first(where: { connectionID(of: $0) == kill.number }) else { return .unknown }
-        if let user = kill.user, session.local.account?.user != user { return .foreign }
+        if let user = kill.user, !(session.local.account?.user.utf8.elementsEqual(user.utf8) ?? false) { return .foreign }
         if kill.isQuery { session.endStatement() } else { session.client?.close() }
         return .done
     }

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import LineProtocol
 import MariaDBConnector
@@ -68,11 +69,11 @@ extension ClientSession {
 extension VerifyScope {
     /// Who may read all of a database is told that there is no such table in it; others are told that they may not read it.
     fileprivate var readersQuestion: String {
-        let database = SQLText.quoted(name: database ?? "ddbnode: every database")
+        let database = Quoting.name(database ?? "ddbnode: every database")
         guard let table else { return "SELECT 1 FROM \(database).`ddbnode: every table` LIMIT 0" }
-        return "SELECT * FROM \(database).\(SQLText.quoted(name: table)) LIMIT 0"
+        return "SELECT * FROM \(database).\(Quoting.name(table)) LIMIT 0"
     }
 
-    fileprivate var grant: String { database.map { "\(SQLText.quoted(name: $0)).\(table.map { SQLText.quoted(name: $0) } ?? "*")" } ?? "*.*" }
+    fileprivate var grant: String { database.map { "\(Quoting.name($0)).\(table.map { Quoting.name($0) } ?? "*")" } ?? "*.*" }
     var words: String { database == nil ? "every database" : grant }
 }

@@ -8,7 +8,7 @@ extension ClientSession {
     func verify(_ scope: VerifyScope) {
         if let error = service.node.notReady { return answer(error) }
         ifReader(of: scope) { [self] error in
-            noteOperator("verify \(scope.words)", error)
+            noteOperator("verify \(scope.words)", error, isAnybodys: true)
             if let error { answer(error) } else { beginVerifying(scope) }
         }
     }

@@ -133,7 +133,7 @@ import Verification
                 guard let self, self.loads == number else { return }
                 do {
                     let names = try found.get().rows.compactMap { $0.first ?? nil }
-                    let drops = names.map { "DROP DATABASE `\($0.replacing("`", with: "``"))`" }
+                    let drops = names.map { "DROP DATABASE \(Quoting.name($0))" }
                     self.context.control.queries(drops + ["SET SESSION sql_log_bin=1, foreign_key_checks=1"]) { result in
                         guard self.loads == number else { return }
                         if case .failure(let error) = result { done("\(error)") } else { done(nil) }

@@ -14,6 +14,8 @@ package enum SystemVariable {
         "log_output", "log_slave_updates", "log_slow_query_file", "master_verify_checksum", "max_binlog_size", "plugin_dir", "read_only", "server_id",
         "server_uuid", "skip_parallel_replication", "skip_replication", "slow_query_log_file", "sql_log_bin", "sql_slave_skip_counter", "sync_binlog",
         "sync_master_info", "tmpdir", "transaction_read_only", "tx_read_only",
+        // The server sees the node's connections alone: these would not do to clients what they say. See `tls.clients`.
+        "proxy_protocol_networks", "require_secure_transport",
     ]
 
     private static let ownedPrefixes = [

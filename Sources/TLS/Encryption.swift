@@ -1,4 +1,5 @@
 package import EventLoop
+import Glibc
 import Synchronization
 
 /// What a node's connections are encrypted by, on whatever loop they are.
@@ -27,6 +28,8 @@ package final class Encryption: Sendable {
         /// For whoever comes; nil: there is nothing to be offered.
         var comers: TLSContext?
         var clients: ClientTLS?
+        /// Of their certificate, in seconds since 1970.
+        var expiry: Int?
     }
 
     /// A way that did not work is not tried again for so long.
@@ -105,7 +108,8 @@ package final class Encryption: Sendable {
     /// Clients that come from now on are served like that; nil: without TLS. Where it can't be, everything stays as it was.
     package func serve(_ clients: ClientTLS?) throws(TransportError) {
         let context = try Self.comers(clients, state.withLock(\.secrets))
-        state.withLock { ($0.comers, $0.clients) = (context, clients) }
+        let expiry = clients.map { time(nil) + $0.identity.secondsLeft }
+        state.withLock { ($0.comers, $0.clients, $0.expiry) = (context, clients, expiry) }
     }
 
     /// For whoever begins with TLS; nil: it can't be had.
@@ -119,5 +123,5 @@ package final class Encryption: Sendable {
     }
 
     /// Until the certificate that clients see has ended; nil: they see none.
-    package var secondsLeft: Int? { state.withLock(\.clients)?.identity.secondsLeft }
+    package var secondsLeft: Int? { state.withLock(\.expiry).map { $0 - time(nil) } }
 }

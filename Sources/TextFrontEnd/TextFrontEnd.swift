@@ -6,6 +6,10 @@ import TLS
 
 /// One client of the text protocol: lines become requests, replies lines or JSON.
 final class TextFrontEnd: ChannelHandler, FrontEnd {
+    /// Below what counts against the replies of all clients: strangers that read nothing take no room from others.
+    private static let outputBytesMaxBeforeLogin = 8 << 10
+
+    private let outputBytesMax: Int
     private let door: TextDoor
     private let channel: Channel
     private let replies: TextReplies
@@ -19,7 +23,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         self.door = door
         self.channel = channel
         replies = TextReplies(channel)
-        channel.highWater = door.service.settings.limits.outputBufferBytes
+        outputBytesMax = door.service.settings.limits.outputBufferBytes
         channel.budget = door.service.common.output
     }
 
@@ -45,9 +49,9 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     func nextRequest(bytesMax: Int) -> ClientRequest? {
         reader.lineBytesMax = bytesMax
         let request = reader.next()
-        if let request, let refusal = begins(by: request) { return refusal }
+        if let request, let refusal = refusal(of: request) { return refusal }
+        channel.highWater = session.isAllowed ? outputBytesMax : Self.outputBytesMaxBeforeLogin
         switch request {
-        case .command(.forwarded) where !door.service.common.encryption.admits(channel): return .fatal(.plain)
         case .command(.link(let version)): isNode { $0.linkArrived($1, version: version, rest: $2) }
         case .command(.peer(let version)): isNode { $0.peerArrived($1, version: version, rest: $2) }
         case .sql(let bytes)? where isForwarded:
@@ -63,8 +67,9 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         return nil
     }
 
-    /// The first request shows whether a client is there, which then may or may not go on as it came, and what it is besides.
-    private func begins(by request: Request) -> ClientRequest? {
+    /// Nil where it may go on. The first request shows whether a client is there, which then may or may not go on as it came, and what it is besides.
+    private func refusal(of request: Request) -> ClientRequest? {
+        if case .command(.forwarded) = request, !door.service.common.encryption.admits(channel) { return .fatal(.plain) }
         guard !hasBegun else { return nil }
         hasBegun = true
         guard request.isClients else { return nil }
@@ -88,7 +93,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         LoopActor.post { take(nodes, connection, rest) }
     }
 
-    func lastRequest() -> ClientRequest? { reader.ended().map { begins(by: $0) ?? ClientRequest($0) } }
+    func lastRequest() -> ClientRequest? { reader.ended().map { refusal(of: $0) ?? ClientRequest($0) } }
     var unreadBytes: Int { reader.unreadBytes }
     func dropUnfinished() -> Bool { reader.dropUnfinished() }
 

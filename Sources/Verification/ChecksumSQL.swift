@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The statements by which a node reads its part of a comparison; the same on each, so that only a few bytes travel.
 package struct ChecksumSQL: Sendable {
     private let name: TableName
@@ -41,8 +43,9 @@ package struct ChecksumSQL: Sendable {
         return "SELECT \(keyExpressions), \(digest) FROM \(source) WHERE \(condition) ORDER BY \(order) LIMIT \(rowsMax)"
     }
 
-    private var source: String { name.sql + (shape.index.isEmpty ? "" : " FORCE INDEX (\(TableName.quoted(shape.index)))") }
-    private var order: String { shape.key.map { TableName.quoted($0.name) }.joined(separator: ",") }
+    /// Always with an index hint, which no view takes: one put in the table's place would run its owner's functions with the node's rights.
+    private var source: String { name.sql + (shape.index.isEmpty ? " USE INDEX ()" : " FORCE INDEX (\(Quoting.name(shape.index)))") }
+    private var order: String { shape.key.map { Quoting.name($0.name) }.joined(separator: ",") }
     private var keyExpressions: String { shape.key.map(\.keyExpression).joined(separator: ",") }
     private var digest: String { "MD5(CONCAT_WS('|',\(shape.columns.map(\.checksumPart).joined(separator: ","))))" }
 
@@ -58,7 +61,7 @@ package struct ChecksumSQL: Sendable {
                 literals.append(literal)
             }
             // The first column by itself lets MariaDB find the range in the index.
-            if shape.key.count > 1 { parts.append("\(TableName.quoted(first.name))\(isLower ? ">=" : "<=")\(literals[0])") }
+            if shape.key.count > 1 { parts.append("\(Quoting.name(first.name))\(isLower ? ">=" : "<=")\(literals[0])") }
             parts.append(comparison(literals[...], shape.key[...], isLower))
         }
         return parts.isEmpty ? "1" : parts.joined(separator: " AND ")
@@ -67,7 +70,7 @@ package struct ChecksumSQL: Sendable {
     /// `(a > x OR (a = x AND b > y))`, and with `<=` in the last column for an upper bound.
     private func comparison(_ literals: ArraySlice<String>, _ columns: ArraySlice<ColumnShape>, _ isLower: Bool) -> String {
         guard let literal = literals.first, let column = columns.first else { return "1" }
-        let name = TableName.quoted(column.name)
+        let name = Quoting.name(column.name)
         if literals.count == 1 { return "\(name)\(isLower ? ">" : "<=")\(literal)" }
         let rest = comparison(literals.dropFirst(), columns.dropFirst(), isLower)
         return "(\(name)\(isLower ? ">" : "<")\(literal) OR (\(name)=\(literal) AND \(rest)))"

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// A column, as far as its values are compared.
 package struct ColumnShape: Hashable, Sendable {
     package let name: String
@@ -46,7 +48,7 @@ package struct ColumnShape: Hashable, Sendable {
 
     /// The value, its length before it, so that no two rows are written alike; `N` for NULL.
     var checksumPart: String {
-        let name = TableName.quoted(name)
+        let name = Quoting.name(name)
         let value =
             switch form {
             case .plain, .number: name
@@ -70,7 +72,7 @@ package struct ColumnShape: Hashable, Sendable {
 
     /// The value as a part of a `Key`.
     var keyExpression: String {
-        let name = TableName.quoted(name)
+        let name = Quoting.name(name)
         return form == .text || form == .binary ? "HEX(\(name))" : name
     }
 

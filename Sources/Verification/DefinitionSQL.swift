@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The statements by which a node tells what tables it has and how they are defined.
 package enum DefinitionSQL {
     /// Names of a page.
@@ -9,10 +11,10 @@ package enum DefinitionSQL {
     /// Rows of `database`, `table`, in binary order, the table NULL for a database itself; those behind `after`.
     package static func names(database: String?, table: String?, after: TableName?) -> String {
         var filter = "WHERE d NOT IN \(systems)"
-        if let database { filter += " AND BINARY d=BINARY \(TableName.text(database))" }
-        if let table { filter += " AND BINARY t=BINARY \(TableName.text(table))" }
+        if let database { filter += " AND BINARY d=BINARY \(Quoting.text(database))" }
+        if let table { filter += " AND BINARY t=BINARY \(Quoting.text(table))" }
         if let after {
-            let (database, table) = (TableName.text(after.database), TableName.text(after.table ?? ""))
+            let (database, table) = (Quoting.text(after.database), Quoting.text(after.table ?? ""))
             filter += " AND (BINARY d>BINARY \(database) OR (BINARY d=BINARY \(database) AND BINARY COALESCE(t,'')>BINARY \(table)))"
         }
         return """
@@ -63,6 +65,6 @@ package enum DefinitionSQL {
     }
 
     private static func condition(_ name: TableName) -> String {
-        "table_schema=\(TableName.text(name.database)) AND table_name=\(TableName.text(name.table ?? ""))"
+        "table_schema=\(Quoting.text(name.database)) AND table_name=\(Quoting.text(name.table ?? ""))"
     }
 }

@@ -75,7 +75,7 @@ import Verification
         guard let done else { return }
         self.done = nil
         outcome.position = snapshots.position
-        context.log.record("verified", ["result": outcome.words])
+        context.log.record("verified", ["result": outcome.words], isAnybodys: true)
         done(outcome)
     }
 

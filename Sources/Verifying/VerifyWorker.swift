@@ -126,8 +126,8 @@ package import Verification
     private static func problem(_ error: DatabaseError) -> VerifyProblem {
         if error.lostConnection { return .lost("its database: \(error)") }
         switch error.number {
-        // Redefined since the snapshot; gone; a column gone; locked for a change; its tablespace or its view's tables gone.
-        case 1412, 1146, 1051, 1049, 1054, 1205, 1213, 1932, 1356, 1814: return .redefined(error.text)
+        // Redefined since the snapshot; gone; a column or a key gone; locked for a change; its tablespace or its view's tables gone.
+        case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .redefined(error.text)
         case 1969: return .failed("a read took longer than \(ChecksumSQL.statementSeconds) s, a whole table \(ChecksumSQL.wholeTableSeconds) s")
         default: return .failed("\(error)")
         }

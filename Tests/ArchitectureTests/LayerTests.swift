@@ -97,7 +97,7 @@ private let simulator: [String: Set<String>] = [
 /// The fault campaign: not shipped either.
 private let campaign: [String: Set<String>] = [
     "CampaignCore": ["Failover"],
-    "CampaignHarness": ["ClusterModel", "LineProtocol", "CMariaDB", "CSystem", "Glibc", "Synchronization"],
+    "CampaignHarness": ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CMariaDB", "CSystem", "Glibc", "Synchronization"],
     "Campaign": ["CampaignCore", "CampaignHarness", "ClusterModel", "ArgumentParser", "Dispatch", "Glibc", "Synchronization"],
 ]
 
@@ -174,6 +174,15 @@ private func importedModule(_ line: Substring) -> String? {
         for folder in ["Sources", "Benchmarks", "Simulator", "Campaign", "Suite"] {
             for file in try sources(under: root.appending(path: folder)) {
                 #expect(file.lines.count <= 400, "\(file.path) has \(file.lines.count) lines")
+            }
+        }
+    }
+
+    @Test func `nothing escapes quotes by characters, which hide a quote beside a combining mark`() throws {
+        let banned = ["`", "'", #"\""#, #"\\"#].map { "replacing(\"\($0)\"" }
+        for file in try sources(under: root.appending(path: "Sources")) {
+            for line in file.lines where line.contains("replacing(") && banned.contains(where: { line.contains($0) }) {
+                Issue.record("\(file.path): use Quoting for \(line)")
             }
         }
     }

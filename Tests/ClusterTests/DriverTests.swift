@@ -1,3 +1,4 @@
+import Glibc
 import Synchronization
 import Testing
 
@@ -111,6 +112,28 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a unix_socket account gets in by the Unix socket alone, and only its own user`() throws {
+            let user = String(cString: getpwuid(geteuid()).pointee.pw_name)
+            let accounts = ["CREATE USER IF NOT EXISTS '\(user)'@localhost IDENTIFIED VIA unix_socket"]
+            try Cluster.withAccounts(slaves: 0, making: accounts) { cluster in
+                let (node, port) = (cluster.master, Ports.next())
+                try node.stop()
+                node.settings["mysql"] = #"{"listen": "127.0.0.1:\#(port)", "socket": "\#(node.driverSocket)"}"#
+                try node.launch()
+                try waitUntil("it serves") { (try? Driver(node, user: "boss", password: "p")) != nil }
+                let own = try Driver(node, user: user)
+                #expect(try own.run("SELECT CURRENT_USER()") == ["\(user)@localhost"])
+                try own.refused(1227, "SET sql_log_bin = 0")
+                let client = "mariadb --no-defaults -u \(user) -e 'SELECT 1'"
+                #expect(Processes.shell("\(client) -h 127.0.0.1 -P \(port)").output.contains("not for clients"))
+                try node.connect().refused("AUTH", ".auth \(user) p")
+                // Root alone can be another user.
+                guard geteuid() == 0 else { return }
+                let other = Processes.shell("chmod 711 \(cluster.root) \(node.home); setpriv --reuid 65534 \(client) -S \(node.driverSocket)")
+                #expect(other.output.contains("not for clients"), "\(other.output)")
+            }
+        }
+
         @Test func `accounts are MariaDB's`() throws {
             let accounts = [
                 "CREATE USER u@localhost IDENTIFIED BY 'p'", "GRANT SELECT ON *.* TO u@localhost", "CREATE USER open@localhost",
@@ -127,7 +150,7 @@ extension WholeClusters {
                     #expect(try Driver(node, user: "open").run("SELECT CURRENT_USER()") == ["open@localhost"])
                     for (user, password, number) in [
                         ("u", "wrong", 1045), ("u", "", 1045), ("nobody", "p", 1045), ("far", "p", 1045), ("system", "", 1045), ("locked", "p", 4151),
-                        ("root", "", 1045), ("ddbnode_admin", "", 1045),
+                        ("ddbnode_admin", "", 1045),
                     ] as [(String, String, UInt32)] {
                         do throws(DriverError) {
                             _ = try Driver(node, user: user, password: password)

@@ -73,6 +73,7 @@ extension WholeClusters {
                 #expect(wrong.code == 1 && wrong.output.contains("certificate verify failed"), "\(wrong.output)")
 
                 let before = try master.connect()
+                try before.refused("NODE-OWNED", "SET GLOBAL require_secure_transport = ON")
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t AS SELECT 1 AS v"] { try before.ok(sql) }
                 try cluster.waitForSlaves()
                 try Self.makeCertificates(in: cluster.root, for: ["localhost"])
@@ -92,6 +93,50 @@ extension WholeClusters {
                 try master.reload(["tls": broken])
                 try waitUntil("it says what is wrong") { master.logText.contains("the key does not go with the certificate") }
                 #expect(console("\(address) --tls-authorities \(cluster.root)/ca.pem").code == 0, "all stays as it was")
+            }
+        }
+
+        @Test func `both ports refuse old versions, weak ciphers and renegotiation, and resume sessions`() throws {
+            let port = Ports.next()
+            try Cluster.run(slaves: 0, ["mysql": #"{"listen": "127.0.0.1:\#(port)"}"#]) { cluster in
+                for place in ["\(cluster.master.port)", "\(port) -starttls mysql"] {
+                    func dial(_ options: String, saying words: String = "") -> String {
+                        Processes.shell("printf '\(words)' | timeout 20 openssl s_client -connect 127.0.0.1:\(place) \(options)").output
+                    }
+                    #expect(dial("").contains("New, TLSv1.3"))
+                    for old in ["-tls1", "-tls1_1"] { #expect(dial("\(old) -cipher ALL:@SECLEVEL=0").contains("alert protocol version")) }
+                    let weak = "ALL:COMPLEMENTOFALL:!ECDHE+AESGCM:!ECDHE+CHACHA20:@SECLEVEL=0"
+                    #expect(dial("-tls1_2 -cipher '\(weak)'").contains("alert handshake failure"))
+                    #expect(dial("-tls1_2", saying: "R\\n").contains("no renegotiation"))
+                    for version in ["-tls1_2", "-tls1_3"] {
+                        // Either port hangs up after these, and has sent its ticket before.
+                        let last = place.contains("mysql") ? "\\001\\000\\000\\002x" : ".quit\\n"
+                        #expect(dial("\(version) -ign_eof -sess_out \(cluster.root)/ticket", saying: last).contains("New, TLS"))
+                        #expect(dial("\(version) -sess_in \(cluster.root)/ticket").contains("Reused, TLS"))
+                    }
+                }
+            }
+        }
+
+        @Test func `a revoked certificate is refused after a reload, and one that ends soon is told of`() throws {
+            try Cluster.run(slaves: 0) { cluster in
+                let (master, root) = (cluster.master, cluster.root)
+                try Self.makeCertificates(in: root, for: ["anna", "bob", "localhost"])
+                func isLetIn(_ name: String) -> Bool { (try? Driver(master, Self.certificate(of: name, in: root))) != nil }
+                let files = #""authorities": "\#(root)/ca.pem", "certificate": "\#(root)/localhost.pem", "key": "\#(root)/localhost.key""#
+                try master.reload(["tls": "{\(files)}"])
+                try waitUntil("the log tells of its end") { master.logText.contains("days: renew it") }
+                #expect(try master.status("health").contains("days: renew it"))
+                #expect(try master.connect().rows(".events").contains { $0.contains("the certificate was changed") })
+                #expect(isLetIn("anna") && isLetIn("bob"))
+
+                try Processes.write("[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\n", to: root + "/ca.cnf")
+                let authority = "openssl ca -config ca.cnf -cert ca.pem -keyfile ca.key"
+                let made = Processes.shell("cd \(root) && touch index && \(authority) -revoke bob.pem && \(authority) -gencrl -crldays 9 -out crl")
+                try #require(made.code == 0, "\(made.output)")
+                try master.reload(["tls": #"{\#(files), "revocations": "\#(root)/crl"}"#])
+                try waitUntil("bob is refused") { !isLetIn("bob") }
+                #expect(isLetIn("anna"))
             }
         }
 

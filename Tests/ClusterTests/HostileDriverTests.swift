@@ -1,3 +1,4 @@
+import Digests
 import Foundation
 import MySQLProtocol
 import Testing
@@ -62,6 +63,83 @@ extension WholeClusters {
                     }
                 }
                 #expect(took > .seconds(5) && took < .seconds(15), "\(took)")
+            }
+        }
+
+        @Test func `logins that stall leave the pool to others, give way, and are on record`() throws {
+            try Cluster.withAccounts(slaves: 0, ["pool": #"{"connectionsMax": 8}"#, "loops": "1"], making: ["CREATE USER open@localhost"]) {
+                cluster in
+                let node = cluster.master
+                let boss = try node.login("boss")
+                let stalled = try (0..<10).map { _ in try Self.open(node.driverSocket, []) }
+                defer { for client in stalled { close(client) } }
+                let asked = {
+                    try Int(node.root("SELECT COUNT(*) FROM information_schema.processlist WHERE user LIKE 'unauth%' OR user = 'app'")) ?? 0
+                }
+                try waitUntil("the database asks them") { try asked() > 0 }
+                let took = try timed {
+                    try boss.ok("CREATE DATABASE d")
+                    _ = try Driver(node, user: "open")
+                }
+                #expect(took < .seconds(5), "\(took)")
+                #expect(try asked() <= 4, "two, and two that are just closing")
+                for client in stalled { shutdown(client, Int32(SHUT_RDWR)) }
+                try waitUntil("each is on record") { try boss.rows(".events").count { $0.contains(#""user":"app""#) } == stalled.count }
+            }
+        }
+
+        @Test func `compressed requests inflate no further than all clients' may`() throws {
+            try Cluster.run(slaves: 0, ["limits": #"{"allRequestBytes": 33554432}"#]) { cluster in
+                var response = Self.response
+                response.capabilities.insert(.compression)
+                let client = try Self.connect(cluster.master.driverSocket, [UInt8(response.payload.count), 0, 0, 1] + response.payload)
+                defer { close(client) }
+                var (heard, chunk) = ([UInt8](), [UInt8](repeating: 0, count: 1024))
+                try waitUntil("the greeting and OK are there") {
+                    let count = recv(client, &chunk, chunk.count, 0)
+                    heard += chunk.prefix(max(0, count))
+                    return heard.count > 4 + Int(heard.first ?? 0)
+                }
+                let packed = try #require([UInt8](repeating: 0xff, count: 0xff_ffff).withUnsafeBytes { Compression.deflated($0) })
+                let head: [UInt8] = [0, 8, 16].map { UInt8(truncatingIfNeeded: packed.count >> $0) } + [0, 0xff, 0xff, 0xff]
+                let bomb = (0..<8).flatMap { _ in head + packed }
+                _ = send(client, bomb, bomb.count, Int32(MSG_NOSIGNAL))
+                try waitUntil("it is disconnected") { cluster.master.logText.contains("limits.allRequestBytes") }
+                #expect(try Driver(cluster.master).run("SELECT 1") == ["1"])
+            }
+        }
+
+        @Test func `a file that never comes holds no table, and one that comes too fast no memory`() throws {
+            try Cluster.run { cluster in
+                let (master, holder) = (cluster.master, try cluster.master.connect(timeout: 10))
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)"] { try holder.ok(sql) }
+                var response = Self.response
+                response.capabilities.insert(.localFiles)
+                let request =
+                    PacketWriter.framed(response.payload, sequence: 1)
+                    + PacketWriter.framed([3] + Array("LOAD DATA LOCAL INFILE 'f' INTO TABLE d.t".utf8), sequence: 0)
+                let loads = { try master.root("SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'LOAD%'") }
+
+                try holder.ok("LOCK TABLES d.t WRITE")
+                let gone = try Self.connect(master.driverSocket, request)
+                try waitUntil("it waits for the table") { try loads() == "1" }
+                close(gone)
+                try waitUntil("the node knows that it is gone") { try master.status("clients") == "2" }
+                try holder.ok("UNLOCK TABLES")
+                try waitUntil("its statement is over", within: 10) { try loads() == "0" }
+
+                for sql in ["BEGIN", "INSERT INTO d.t VALUES (1)"] { try holder.ok(sql) }
+                let fast = try Self.connect(cluster.slave(1).driverSocket, request)
+                defer { close(fast) }
+                var chunk = [UInt8](repeating: 0, count: 1024)
+                try waitUntil("it is asked for the file") {
+                    let count = recv(fast, &chunk, chunk.count, 0)
+                    return chunk.prefix(max(0, count)).suffix(2) == [0xfb, UInt8(ascii: "f")]
+                }
+                // The first row waits for the holder's.
+                let part = PacketWriter.framed(Array(String(repeating: "1\n", count: 1 << 19).utf8), sequence: 2)
+                let takenMiB = (0..<200).prefix { _ in send(fast, part, part.count, Int32(MSG_NOSIGNAL)) == part.count }.count
+                #expect(takenMiB < 100)
             }
         }
 

@@ -131,6 +131,31 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a quote beside a combining mark is part of a name, and no way into the node's own SQL`() throws {
+            try Cluster.withAccounts(making: Self.makeAccounts) { cluster in
+                let (boss, reader) = (try cluster.master.login("boss"), try cluster.master.login("readsd"))
+                for name in ["a\u{600}``b", "a``\u{301}b", "a\u{600}'b", "a'\u{301}b", "a\u{600}\\"] {
+                    try boss.ok("CREATE TABLE d.`\(name)` (`\(name)` INT PRIMARY KEY) SELECT 1 AS `\(name)`")
+                    try cluster.follow()
+                    let rows = try reader.rows(".verify d.`\(name)`")
+                    #expect(!rows.isEmpty && rows.allSatisfy { $0.contains("|same") }, "\(rows)")
+                }
+                let attack = try reader.run(".verify d.`x\u{600}` #\u{600}' UNION SELECT 1,extractvalue(1,concat(0x7e,current_user()))#`")
+                #expect(attack.error?.code == "BAD-REQUEST")
+            }
+        }
+
+        @Test func `a name that swallows its backquote in gbk runs nothing in the node's own SQL`() throws {
+            try Cluster.run(slaves: 0) { cluster in
+                let client = try cluster.master.connect()
+                for sql in ["CREATE DATABASE `é`", "USE `é`", "SET NAMES gbk", "SET @ran = 0"] { try client.ok(sql) }
+                try client.send(Array("SET GLOBAL lock_wait_timeout = COALESCE(@'a".utf8) + [0x81] + Array("', @', @ran:=1 #', 50)\n".utf8))
+                #expect(try client.reply().error != nil)
+                #expect(try client.value("SELECT @ran") == "0")
+                #expect(try Driver(cluster.master, database: "é").run("SELECT DATABASE()") == ["é"])
+            }
+        }
+
         @Test func `a stranger is told nothing but that the node lives`() throws {
             try Cluster.withAccounts(making: Self.makeAccounts) { cluster in
                 for node in cluster.nodes {
@@ -142,6 +167,7 @@ extension WholeClusters {
                         try client.refused("AUTH-REQUIRED", command)
                     }
                 }
+                #expect(Processes.shell("printf '.forwarded 2 5' | nc -N 127.0.0.1 \(cluster.master.port)").output.contains("by TLS alone"))
                 // Other nodes are believed by what they know.
                 let client = try cluster.master.connect()
                 try client.send(".forwarded 2 4\nSELECT 1\n")

@@ -93,6 +93,13 @@ extension WholeClusters {
                 for client in silent[..<5] { #expect(try client.reply().error?.code == "TOO-MANY-CONNECTIONS") }
                 #expect(try known.value("SELECT 1") == "1")
                 #expect(try node.login("boss").value("SELECT 1") == "1")
+                let (asking, dripping) = (try node.connect(), try node.connect())
+                try waitUntil("talking keeps no stranger in", within: 20) {
+                    try? dripping.send(" ")
+                    return (try? asking.run(".ping").error != nil) ?? true
+                }
+                #expect(try dripping.reply().error?.code == "IDLE-TIMEOUT")
+                #expect(try known.value("SELECT 1") == "1")
             }
         }
 

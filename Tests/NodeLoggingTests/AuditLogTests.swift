@@ -32,6 +32,19 @@ import Testing
         }
     }
 
+    @Test func `no number of failed logins pushes out what an operator did`() throws {
+        try withFolder { path in
+            let log = AuditLog()
+            try log.begin(path, bytesMax: 10_000)
+            log.add("switchover", [])
+            for number in 0..<400 { log.add("login \(number) failed", [], isAnybodys: true) }
+            log.flush(milliseconds: 10_000)
+            #expect(try text("audit.log").contains("switchover") && text("audit.log").contains("login 0 failed"))
+            #expect(try text("audit.log.overflow").contains("login 399 failed") && text("audit.log.overflow").utf8.count <= 5000)
+            #expect(log.last.first?.what == "switchover" && log.last.last?.what == "login 399 failed")
+        }
+    }
+
     @Test func `only the newer half of what is too much is kept, and the last hundred in memory`() throws {
         try withFolder { path in
             let log = AuditLog()

@@ -56,7 +56,7 @@ import Testing
         #expect(pair.asking.isReady && pair.answering.isReady)
         let words = [UInt8](repeating: 0x61, count: 100_000)
         try pair.asking.seal(words, into: &pair.toAnswering)
-        #expect(!pair.toAnswering.contains { $0 == 0x61 && false } && pair.toAnswering.count > words.count)
+        #expect(!pair.toAnswering.contains(words.prefix(8)) && pair.toAnswering.count > words.count)
         #expect(pair.toAnswering.split(separator: 0x61).count > 300)
         try pair.talk()
         #expect(pair.heardByAnswering == words)
@@ -70,6 +70,15 @@ import Testing
         #expect(throws: TransportError("the other side does not know this cluster's secret")) { try pair.talk() }
     }
 
+    @Test func `a proxy that ends TLS and begins it again is a node to neither side`() throws {
+        let towardsAsking = try Pair([Self.key], [])
+        #expect(throws: TransportError("the other side does not know this cluster's secret")) { try towardsAsking.talk() }
+        let node = try TLSContext.forComers(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), [Self.key])
+        let towardsAnswering = try Pair(TLSContext.toServer().transport(), node.transport())
+        try towardsAnswering.talk()
+        #expect(towardsAnswering.answering.isReady && !towardsAnswering.answering.isNode)
+    }
+
     @Test func `a changed byte is noticed`() throws {
         let pair = try Pair([Self.key], [Self.key])
         try pair.talk()
@@ -80,8 +89,11 @@ import Testing
 
     @Test func `what was recorded can't be sent again`() throws {
         let first = try Pair([Self.key], [Self.key])
-        var recorded = first.toAnswering
-        try first.talk { _ in }
+        var (recorded, isAskings) = ([UInt8](), true)
+        try first.talk {
+            if isAskings { recorded += $0 }
+            isAskings.toggle()
+        }
         let second = try Pair([Self.key], [Self.key])
         try first.asking.seal([1, 2, 3], into: &recorded)
         second.toAnswering = recorded

@@ -21,7 +21,7 @@ import NodeLogging
     /// The server truncates a table in its binlog when it is opened for the first time; a table that can't be opened is passed over.
     static let openEach = """
         BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \
-        FOR each_table IN (\(found)) DO EXECUTE IMMEDIATE CONCAT('DO (SELECT COUNT(*) FROM ', each_table.name, ' WHERE 0)'); END FOR; END
+        FOR each_table IN (\(found)) DO EXECUTE IMMEDIATE CONCAT('DO (SELECT COUNT(*) FROM ', each_table.name, ' USE INDEX () WHERE 0)'); END FOR; END
         """
 
     /// A trigger would run once more for each row that is written again.
@@ -66,10 +66,10 @@ import NodeLogging
 
     private func next(_ tables: ArraySlice<String>) {
         guard let table = tables.first else { return end(nil) }
-        // Rows in their order, and numbers as they are.
+        // Rows in their order, and numbers as they are. No view takes the index hint: it would run a client's functions with the node's rights.
         let statements = [
             "SET SESSION lock_wait_timeout=1, sql_mode='NO_AUTO_VALUE_ON_ZERO', check_constraint_checks=0", "LOCK TABLES \(table) WRITE",
-            "CREATE OR REPLACE TEMPORARY TABLE \(Self.copy) SELECT * FROM \(table)", "TRUNCATE TABLE \(table)",
+            "CREATE OR REPLACE TEMPORARY TABLE \(Self.copy) SELECT * FROM \(table) USE INDEX ()", "TRUNCATE TABLE \(table)",
             "INSERT INTO \(table) SELECT * FROM \(Self.copy)",
         ]
         connection.queries(statements) { [weak self] result in

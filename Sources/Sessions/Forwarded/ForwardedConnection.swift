@@ -22,6 +22,7 @@ final class ForwardedConnection: ChannelHandler {
     private var owner: (any ForwardedConnectionOwner)?
     private var packets = PacketReader(payloadBytesMax: ForwardedReply.bytesMax)
     private var greeting: [UInt8]? = []
+    var drainedAgain: (() -> Void)?
 
     /// Takes the descriptor over.
     init(
@@ -34,6 +35,7 @@ final class ForwardedConnection: ChannelHandler {
     }
 
     func write(_ request: [UInt8]) { channel.write(request) }
+    var isFull: Bool { channel.isFull }
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
 
@@ -79,7 +81,16 @@ final class ForwardedConnection: ChannelHandler {
         return UnsafeRawBufferPointer(rebasing: bytes[(end.map { $0 + 1 } ?? bytes.count)...])
     }
 
-    func drained() {}
+    func drained() {
+        let heard = drainedAgain
+        drainedAgain = nil
+        heard?()
+    }
+
     func inputEnded() { owner?.lost(isNonsense: false) }
-    func ended(_ end: ChannelEnd) { if end != .closedHere { owner?.lost(isNonsense: false) } }
+
+    func ended(_ end: ChannelEnd) {
+        drained()
+        if end != .closedHere { owner?.lost(isNonsense: false) }
+    }
 }

@@ -19,7 +19,7 @@ final class ForwardedSession: ForwardedConnectionOwner {
     private let replies: any ReplySink
     private var dialer: Dialer?
     private var connectedTo: NodeAddress?
-    private var connection: ForwardedConnection?
+    private(set) var connection: ForwardedConnection?
     private var steps: [ForwardedStep] = []
     private var progress = ForwardedProgress()
     /// What came last of the reply to the step at hand; nil: nothing, or it goes on.
@@ -135,9 +135,6 @@ final class ForwardedSession: ForwardedConnectionOwner {
         steps = progress.steps(to: goal, by: service.node.id) + statement.steps
         if connection == nil { connect() } else { next() }
     }
-
-    /// A part of the file that the statement at hand reads.
-    func send(file bytes: [UInt8]) { connection?.write(ForwardedStep.sql(ClientRequest.packed(file: bytes), for: .statement).request) }
 
     /// What is under way there is broken off, and answered so.
     func endStatement() {

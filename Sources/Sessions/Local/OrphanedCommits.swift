@@ -14,6 +14,7 @@ final class OrphanedCommits {
     func add(_ connection: MariaDBConnection) {
         let id = ObjectIdentifier(connection)
         all[id] = connection
+        connection.isOrphaned = true
         guard pool.budget.enterBesides() else { return }
         besides.insert(id)
         pool.letGo(connection)

@@ -1,0 +1,63 @@
+import EventLoop
+import MariaDBConnector
+
+/// Logins in which the database asks the client itself. Each holds a connection of the pool until that client answers, which anybody can put off.
+/// So few run at a time, and a client that keeps others waiting is disconnected.
+final class RelayedLogins {
+    private struct Login {
+        let relay: any LoginRelay
+        let cameMs = EventLoop.nowMs()
+        let begin: () -> Void
+        let turnOut: (_ hasBegun: Bool) -> Void
+    }
+
+    /// They take one in so many of the pool's connections.
+    static let poolShare = 4
+    /// Time for a client's answer while others wait.
+    private static let answerMs = 1000
+    private static let waitMs = 10_000
+    private static let waitingMax = 10_000
+    private static let lookMs = 100
+
+    private let loop: EventLoop
+    private var placesMax = 1
+    private var running: [Login] = []
+    private var waiting: [Login] = []
+    private var timer: TimerID?
+
+    init(_ loop: EventLoop) { self.loop = loop }
+
+    /// `begin` is called in its turn, and `leave` must follow it. `turnOut` must disconnect the client.
+    func enter(_ relay: any LoginRelay, placesMax: Int, begin: @escaping () -> Void, turnOut: @escaping (_ hasBegun: Bool) -> Void) {
+        self.placesMax = max(1, placesMax)
+        if waiting.count == Self.waitingMax { waiting.removeFirst().turnOut(false) }
+        waiting.append(Login(relay: relay, begin: begin, turnOut: turnOut))
+        proceed()
+    }
+
+    func leave(_ relay: any LoginRelay) {
+        running.removeAll { $0.relay === relay }
+        // Not from here: logins that fail at once would nest.
+        if !waiting.isEmpty { loop.after(milliseconds: 0) { self.proceed() } }
+    }
+
+    private func proceed() {
+        // The newest first: under a flood the oldest have given up already.
+        while running.count < placesMax, let next = waiting.popLast() {
+            running.append(next)
+            next.begin()
+        }
+        if !waiting.isEmpty, timer == nil { timer = loop.after(milliseconds: Self.lookMs) { self.look() } }
+    }
+
+    private func look() {
+        timer = nil
+        let nowMs = EventLoop.nowMs()
+        let late = waiting.prefix { nowMs - $0.cameMs > Self.waitMs }
+        waiting.removeFirst(late.count)
+        let silent = running.filter { nowMs - ($0.relay.askedMs ?? nowMs) > Self.answerMs }
+        for login in late { login.turnOut(false) }
+        for login in silent.prefix(waiting.count) { login.turnOut(true) }
+        proceed()
+    }
+}
