@@ -49,6 +49,8 @@ struct Nemesis {
         try blow.prepare()
         var round = Round(fault: fault, node: node.number, struckMs: Clock.nowMs)
         try blow.strike()
+        // Until its last byte is taken a disk is not full, and on a busy machine that is a long time.
+        if fault.kind == .fullDisk { round.struckMs = Clock.nowMs }
         // Only now: what was begun while the blow fell may have been answered before it.
         load.history.withLock { $0.watch(fromMs: Clock.nowMs) }
         try blow.last(milliseconds: fault.holdMs)

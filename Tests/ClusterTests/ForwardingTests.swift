@@ -307,5 +307,19 @@ extension WholeClusters {
                 try cluster.requireSameEverywhere()
             }
         }
+
+        @Test func `a session goes on with its settings where the master's database ended its idle connection`() throws {
+            try Cluster.run(slaves: 1) { cluster in
+                for autocommit in ["1", "0"] {
+                    let driver = try Driver(cluster.slave(1))
+                    for sql in ["SET wait_timeout = 2, time_zone = '+01:00'", "SET autocommit = \(autocommit)", "BEGIN"] { try driver.run(sql) }
+                    let id = try driver.run("SELECT id FROM information_schema.processlist WHERE info LIKE 'SELECT id%'")[0]
+                    try driver.run("COMMIT")
+                    try waitUntil("it is ended") { try cluster.master.root("SELECT id FROM information_schema.processlist WHERE id = \(id)") == "" }
+                    try driver.run("BEGIN")
+                    #expect(try driver.run("SELECT @@time_zone, @@read_only, @@autocommit") == ["+01:00|0|\(autocommit)"])
+                }
+            }
+        }
     }
 }

@@ -84,6 +84,9 @@ class Place:
     def clear(self):
         shutil.rmtree(self.folder / "tmp")
         (self.folder / "tmp").mkdir()
+        # A file that was broken off may have left some, with their locks.
+        for prepared in client(self.port, "XA RECOVER FORMAT='SQL'").stdout.splitlines():
+            client(self.port, "XA ROLLBACK " + prepared.split("\t")[3])
         now = self.state()
         undo = [line for line in now if line not in self.first and line.startswith("DROP")]
         undo += [line for line in self.first if line not in now and line.startswith("SET")]

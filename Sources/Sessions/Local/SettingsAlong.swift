@@ -27,8 +27,10 @@ extension LocalSession {
     }
 
     /// The server has ended the connection while the session was idle, by `wait_timeout` for one: settings alone can be made again.
+    var hasLostSettingsAlone: Bool { pinned?.isOpen == false && running == nil && keepsSettingsAlone && !isBoundToLogin }
+
     func surviveConnection(with settings: [[UInt8]]) {
-        guard let pinned, !pinned.isOpen, running == nil, keepsSettingsAlone, !isBoundToLogin else { return }
+        guard hasLostSettingsAlone else { return }
         leave(with: settings + (hold.contains(.autocommitOff) ? [LostState.autocommitOff] : []))
     }
 
