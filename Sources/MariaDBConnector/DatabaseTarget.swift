@@ -7,7 +7,8 @@ package struct DatabaseAccount: Hashable, Sendable {
     /// Empty where its hash is all that is known.
     package let password: String
     /// SHA-1 of the password: it logs in as well, where the account has `mysql_native_password`. Kept in memory alone.
-    package private(set) var passwordHash: [UInt8]?
+    package var passwordHash: [UInt8]? { secret?.bytes }
+    private var secret: WipedBytes?
     /// Where its client is, for accounts that may come from there alone; nil: on this machine.
     package var host: String?
     package internal(set) var options: LoginOptions
@@ -20,7 +21,7 @@ package struct DatabaseAccount: Hashable, Sendable {
 
     package init(user: String, passwordHash: [UInt8], host: String?, options: LoginOptions = LoginOptions()) {
         self.init(user: user, password: "", host: host, options: options)
-        self.passwordHash = passwordHash
+        secret = WipedBytes(passwordHash)
     }
 
     /// The same, which logs in by that hash.

@@ -30,6 +30,9 @@ package func runNode(
 ) -> Never {
     let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
     for warning in settings.warnings { log.warning(warning) }
+    // A core file would hold the cluster's secret, and what logs clients in.
+    var noCore = rlimit(rlim_cur: 0, rlim_max: 0)
+    if settings.authentication == .accounts || settings.cluster.secret != nil { setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore) }
     let descriptors = ddb_raise_descriptor_limit()
     if descriptors >= 0, descriptors < Int64(settings.limits.connectionsMax + settings.pool.connectionsMax + 64) {
         log.warning("fewer descriptors may be open than limits.connectionsMax asks for; raise the open-files limit", ["limit": "\(descriptors)"])

@@ -27,6 +27,7 @@ extension WholeClusters {
                     for word in words { #expect(!said.contains(word) && !lines.contains(word), "\(word) at \(node.name)") }
                     let open = Processes.shell("find \(node.data) -perm /077 ! -type s ! -name mariadb.log ! -path '*/mariadb/*'").output
                     #expect(open == "", "others may open \(open)")
+                    #expect(Processes.shell("grep -E 'core file size +0 +0 ' /proc/\(node.pid)/limits").code == 0, "it may write a core file")
                     #expect(Processes.shell("stat -c %a \(node.data)").output == "700\n")
                 }
             }

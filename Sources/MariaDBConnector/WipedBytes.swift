@@ -1,0 +1,13 @@
+import Glibc
+
+/// A secret that is overwritten when its last owner lets go of it. It never changes before that, so any loop may read it.
+final class WipedBytes: Hashable, @unchecked Sendable {
+    private(set) var bytes: [UInt8]
+
+    init(_ bytes: [UInt8]) { self.bytes = bytes }
+
+    deinit { bytes.withUnsafeMutableBytes { if let start = $0.baseAddress { explicit_bzero(start, $0.count) } } }
+
+    static func == (a: WipedBytes, b: WipedBytes) -> Bool { a.bytes == b.bytes }
+    func hash(into hasher: inout Hasher) { hasher.combine(bytes) }
+}
