@@ -23,7 +23,7 @@ SHORT = """func_replace group_by_innodb insert_update kill_query-6728 limit mysq
 REFUSED = re.compile(r"\b(ADMIN-REFUSED|NODE-OWNED|FILES-REFUSED|MULTI-REFUSED|NOT-REPEATABLE)\b")
 # Files that restart or debug the server, read its binlog's files, or change its accounts by hand, would need one each.
 OWN_SERVER = re.compile(
-    rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
+    rb"(?im)(restart|start|shutdown|kill)_mysqld|^ *(--)?shutdown(_server)?\b|mysqld_bootstrap|binlog_xa_prepared|switch_to_mysql_|mysql_upgrade|mysql_binlog\b"
     rb"|include/(have_debug|have_debug_sync|big_test|master-slave)\.inc"
     rb"|(delete +from|update|rename +table|truncate( +table)?|alter +table|drop +table|replace( +into)?|insert( +into)?) +mysql\.(user|global_priv)\b")
 
