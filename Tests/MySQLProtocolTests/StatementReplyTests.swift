@@ -95,7 +95,7 @@ import Testing
     }
 
     @Test(arguments: [
-        [], [0xfe, 0, 0], [0, 1], [0xfd, 1, 0, 2], [0, 0, 0, 2, 0x40, 0, 0, 0, 9, 0], [0, 0, 0, 2, 0x40, 0, 0, 0, 3, 0, 9, 1],
+        [], [0xfe, 0, 0], [0, 1], [0xfd, 1, 0, 0x10], [0, 0, 0, 2, 0x40, 0, 0, 0, 9, 0], [0, 0, 0, 2, 0x40, 0, 0, 0, 3, 0, 9, 1],
         [2, 2],
     ])
     func `what is no head of a reply is refused`(payload: [UInt8]) {
