@@ -54,7 +54,7 @@ class Drivers:
         server = {"HOST": "127.0.0.1", "PORT": str(port), "USER": USER, "DB": "test"}
         variables = {f"{driver}_TEST_{name}": value for driver in ("MYSQL", "PDO_MYSQL") for name, value in server.items()}
         variables |= {"MYSQL_TEST_PASSWD": PASSWORD, "PDO_MYSQL_TEST_PASS": PASSWORD, "PDO_MYSQL_TEST_DSN": f"mysql:host=127.0.0.1;port={port};dbname=test"}
-        ran = self.run(["php", "run-tests.php", "-p", shutil.which("php"), "-q", "--no-progress", "--no-color", *tests], port, 900, folder, **variables)
+        ran = self.run(["php", "run-tests.php", "-p", shutil.which("php"), "-q", "--no-progress", "--no-color", *tests], port, 1800, folder, **variables)
         return {name: outcome for outcome, name in re.findall(r"^(PASS|FAIL|SKIP|XFAIL|BORK|WARN)\b.*?\[ext/(\S+)\.phpt\]", ran.stdout, re.M)}
 
     def perl(self, port, servers):

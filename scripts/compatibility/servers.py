@@ -34,7 +34,7 @@ def wait(what, check, seconds=90):
 
 
 def client(port, sql, user=USER, password=PASSWORD):
-    command = ["mariadb", "--no-defaults", "-h", "127.0.0.1", "-P", str(port), "-u", user, f"-p{password}", "-N", "-e", sql]
+    command = ["mariadb", "--no-defaults", "--skip-ssl", "-h", "127.0.0.1", "-P", str(port), "-u", user, f"-p{password}", "-N", "-e", sql]
     return subprocess.run(command, capture_output=True, text=True)
 
 
