@@ -61,7 +61,7 @@ extension ClientSession {
         return isOpen ? (local.running ?? local.pinned)?.connectionID ?? 0 : nil
     }
 
-    /// For a slave, which has its client's settings: it connects again and repeats them, as after a change of master.
+    /// For a slave, which has its driver's settings: it connects again and repeats them, as after a change of master.
     static let settingsWanted = ReplyError(.notMaster, "the database has ended this session's idle connection; this was not run")
 
     static let stateOfRoleLost = ReplyError(

@@ -307,7 +307,7 @@ package final class ClientSession: TurnEndWork {
             }
         }
         if losesState(under: (try? first.get()) ?? Classification()) { return answer(Self.stateOfRoleLost) }
-        if tellsHold, local.hasLostSettingsAlone { return answer(Self.settingsWanted) }
+        if tellsHold, local.keepsConnection, local.hasLostSettingsAlone { return answer(Self.settingsWanted) }
         if dropsOwnTables(sql, first) { return }
         if let error = refusal(of: first) {
             // Nobody is master now: this node may be in a moment, and else knows whom to name.
