@@ -49,6 +49,8 @@ for target in "${chosen[@]}"; do
     [[ " ${all[*]} " == *" $target "* ]] || { echo "there is no parser called $target; there are: ${all[*]}" >&2; exit 2; }
 done
 mkdir -p .build/fuzz/crashes
+# Swift's own handler would end the process before libFuzzer has kept the input.
+export SWIFT_BACKTRACE=enable=no
 
 test_parser() {
     local target=$1 kept=Fuzz/Corpus/$1.base64 found=.build/fuzz/corpus/$1 log=.build/fuzz/$1.log

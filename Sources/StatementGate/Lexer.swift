@@ -60,7 +60,10 @@ struct Lexer {
         if isWord(byte) {
             try readWordOrNumber(byte, into: &token)
         } else {
+            let first = position
             try readOther(byte, into: &token)
+            // Every token has its place, also one whose text nobody reads: `.5`, `\N`, `:=`, `@@`.
+            if token.range.upperBound == 0 { token.range = first..<position }
         }
         return token
     }

@@ -201,6 +201,8 @@ extension Corpus {
         .serverAdministration, master: "run", slave: "run",
         #"""
         KILL 5
+        KILL .5
+        KILL \N
         KILL QUERY 5
         KILL CONNECTION 5;
         KILL HARD QUERY ID 5
