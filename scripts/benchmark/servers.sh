@@ -121,7 +121,7 @@ server_arguments() {
     arguments=()
     while IFS= read -r argument; do
         case $argument in
-            --datadir=* | --tmpdir=* | --socket=* | --pid-file=* | --init-file=* | --secure-file-priv=* | --server-id=* | --skip-networking) ;;
+            --datadir=* | --tmpdir=* | --socket=* | --pid-file=* | --init-file=* | --secure-file-priv=* | --server-id=* | --skip-networking | --ssl-*) ;;
             *) arguments+=("$argument") ;;
         esac
     done <"$work/settings/$2"
