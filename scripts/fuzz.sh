@@ -73,7 +73,11 @@ keep_corpus() {
     local target=$1 least=.build/fuzz/least/$1
     rm -rf "$least"
     mkdir -p "$least"
-    "$fuzz" "$target" -merge=1 "$least" ".build/fuzz/corpus/$target" >>".build/fuzz/$target.log" 2>&1
+    # To merge, libFuzzer starts itself again, by what it takes for its name: the target's.
+    mkdir -p .build/fuzz/again
+    printf '#!/bin/sh\nexec "%s" %s "$@"\n' "$fuzz" "$target" >".build/fuzz/again/$target"
+    chmod +x ".build/fuzz/again/$target"
+    PATH=$PWD/.build/fuzz/again:$PATH "$fuzz" "$target" -merge=1 "$least" ".build/fuzz/corpus/$target" >>".build/fuzz/$target.log" 2>&1
     # The shortest first, up to 128 KiB of them.
     perl -MMIME::Base64 -0777 -ne 'print length, " ", encode_base64($_, ""), "\n"' "$least"/* | sort -n |
         awk '(bytes += $1) <= 131072 { print $2 }' >"Fuzz/Corpus/$target.base64"

@@ -36,6 +36,8 @@ struct ChurnCommand: ParsableCommand {
                 if halfOpen > 0 { try comeAndStay(among: &held) } else { try comeAndGo(number) }
                 latency.record(monotonicNs() - start)
             } catch {
+                // The signal that ends the run interrupts the call under way.
+                if EarlyEnd.isWanted { break }
                 failed += 1
                 firstFailure = firstFailure ?? error.words
             }
