@@ -292,6 +292,7 @@ package final class ClientSession: TurnEndWork {
     private static let attemptMs = 20
 
     func attempt(_ sql: [UInt8], isFirst: Bool = false) {
+        guard isAllowed else { return answer(authRequired) }
         if let refusal = service.node.dataRefusal { return answer(refusal) }
         if service.isStopping { return answer(ReplyError(.shuttingDown, "this node is stopping; connect to another one")) }
         let (mode, other) = modes
