@@ -33,7 +33,8 @@ extension WholeClusters {
                 let late = try cluster.add("slave3")
                 try late.launch()
                 let donor = try donor(cluster)
-                let pid = try donor.holdCopy(to: late)
+                // The program sends the redo log before it stops the applying.
+                let pid = try donor.holdCopy(to: late) { try donor.root("SHOW STATUS LIKE 'Slave_running'").hasSuffix("OFF") }
                 #expect(try donor.status("snapshot.serving").contains(" bytes to 4@"))
                 #expect(try late.status("link").contains("receiving from node \(try donor.status("node")) at"))
                 try waitUntil("the master says so") { try cluster.master.connect().rows(".nodes").contains { $0.contains("taking-snapshot") } }

@@ -12,12 +12,12 @@ extension NodeProcess {
         Processes.all().first { Processes.text(ofFile: "/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(argument)) ?? false }
     }
 
-    /// Lets the copy begin, and stops its program when the joiner has received a part of it.
-    func holdCopy(to joiner: NodeProcess) throws -> pid_t {
+    /// Lets the copy begin, and stops its program when the joiner has received a part of it, and `isFarEnough`.
+    func holdCopy(to joiner: NodeProcess, isFarEnough: () throws -> Bool = { true }) throws -> pid_t {
         let pid = try waitFor("a copy is made") { copier }
         try waitUntil("a part of it arrives") {
             try Processes.hold(pid)
-            if (try? Int(joiner.status("snapshot.bytes"))) ?? 0 > 0 { return true }
+            if (try? Int(joiner.status("snapshot.bytes"))) ?? 0 > 0, try isFarEnough() { return true }
             Glibc.kill(pid, SIGCONT)
             return false
         }
