@@ -19,7 +19,7 @@ usage: scripts/benchmark.sh [--only NAME]... [--quick] [--pairs N] [--seconds N]
   --list        the names of all comparisons
 
 The table goes to standard output, what is being done to standard error. Data is in \${TMPDIR:-/tmp}, which should be on a real disk.
-\$DDBNODE names a binary to measure instead of building one.
+\$DDBNODE names a binary to measure instead of building one, \$LOADGEN one of the load generator.
 
 exit codes: 0 all ran, whatever came out; 1 something failed to run; 2 wrong command line
 TEXT
@@ -133,7 +133,7 @@ done
 install_packages >&2
 need_swift
 if [ -n "${DDBNODE:-}" ]; then ddbnode=$DDBNODE; else build_release >&2; ddbnode=$binary; fi
-build_loadgen
+if [ -n "${LOADGEN:-}" ]; then loadgen=$LOADGEN; else build_loadgen; fi
 # Ten thousand clients are as many descriptors here.
 ulimit -Sn "$(ulimit -Hn)"
 work=$(mktemp -d "${TMPDIR:-/tmp}/ddbnode-benchmark.XXXXXX")

@@ -21,6 +21,8 @@ install_packages() {
         command -v sudo >/dev/null || fail "these packages are missing: ${missing[*]}; install them as root: apt-get install ${missing[*]}"
         as_root=(sudo)
     fi
+    # Scripts may run side by side, and apt-get does not wait for another.
+    as_root=(flock --close "$root/scripts/common.sh" "${as_root[@]}")
     say "installing ${missing[*]}"
     "${as_root[@]}" apt-get update -qq || fail "apt-get update failed"
     "${as_root[@]}" env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null ||

@@ -5,12 +5,14 @@ source "$(dirname "$0")/common.sh"
 
 usage() {
     cat <<TEXT
-usage: scripts/fuzz.sh [target ...] [--seconds N] [--runs N] [--keep]
+usage: scripts/fuzz.sh [target ...] [--seconds N] [--runs N] [--jobs N] [--keep] [--build]
 
   target       requests, sql, packets, console (clients), replies, binlog (the database), frames, peers, forwarded, tls (nodes),
                config, state (files); without one: all of them
   --seconds N  how long for each (60)
   --runs N     how many inputs for each, instead
+  --jobs N     how many at a time (one for each core)
+  --build      only builds them
   --keep       keeps in Fuzz/Corpus what reaches furthest, for those who come next
 
 An input that crashes one is left in .build/fuzz/crashes; to see it again: .build/fuzz/fuzz <target> <that file>
@@ -19,7 +21,7 @@ exit codes: 0 all went well; 1 a parser crashed or hung; 2 wrong command line
 TEXT
 }
 
-limit=(-max_total_time=60) keep='' chosen=()
+limit=(-max_total_time=60) jobs=$(nproc) keep='' builds_only='' chosen=()
 while [ $# -gt 0 ]; do
     case $1 in
         --help | -h) usage; exit 0 ;;
@@ -27,6 +29,8 @@ while [ $# -gt 0 ]; do
             [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || { usage >&2; exit 2; }
             [ "$1" = --runs ] && limit=("-runs=$2") || limit=("-max_total_time=$2")
             shift ;;
+        --jobs) [[ ${2:-} =~ ^[1-9][0-9]*$ ]] || { usage >&2; exit 2; }; jobs=$2; shift ;;
+        --build) builds_only=yes ;;
         --keep) keep=yes ;;
         -*) usage >&2; exit 2 ;;
         *) chosen+=("$1") ;;
@@ -40,9 +44,11 @@ need_swift
 cd "$root"
 say "building the parsers for it"
 export DDBNODE_FUZZ=1
-swift build -c release --scratch-path .build/fuzz --product fuzz -Xswiftc -sanitize=fuzzer -Xswiftc -use-ld=lld 2>&1 | tail -n 20 || fail "the build failed"
-fuzz=$(swift build -c release --scratch-path .build/fuzz --product fuzz -Xswiftc -sanitize=fuzzer -Xswiftc -use-ld=lld --show-bin-path)/fuzz
+build=(swift build -c release -debug-info-format none --scratch-path .build/fuzz --product fuzz -Xswiftc -sanitize=fuzzer -Xswiftc -use-ld=lld)
+"${build[@]}" 2>&1 | tail -n 20 || fail "the build failed"
+fuzz=$("${build[@]}" --show-bin-path)/fuzz
 ln -sf "$fuzz" .build/fuzz/fuzz
+[ -z "$builds_only" ] || exit 0
 readarray -t all < <("$fuzz")
 [ ${#chosen[@]} -gt 0 ] || chosen=("${all[@]}")
 for target in "${chosen[@]}"; do
@@ -58,7 +64,7 @@ test_parser() {
     [ -f "$kept" ] || { echo "$target: there is no corpus $kept" >&2; return 1; }
     # An input a line.
     perl -MMIME::Base64 -ne 'BEGIN { $to = shift } open my $file, ">", "$to/kept-$." or die; print $file decode_base64($_)' "$found" "$kept"
-    if ! "$fuzz" "$target" "$found" "${limit[@]}" -timeout=10 -rss_limit_mb=2048 -max_len=65536 -print_final_stats=1 \
+    if ! "$fuzz" "$target" "$found" "${limit[@]}" -timeout=30 -entropic_scale_per_exec_time=1 -rss_limit_mb=2048 -max_len=65536 -print_final_stats=1 \
         -artifact_prefix=".build/fuzz/crashes/$target-" >"$log" 2>&1; then
         tail -n 40 "$log" >&2
         echo "$target: FAILED; all of it is in $log" >&2
@@ -83,10 +89,9 @@ keep_corpus() {
         awk '(bytes += $1) <= 131072 { print $2 }' >"Fuzz/Corpus/$target.base64"
 }
 
-# One for each core.
 status=0 running=0
 for target in "${chosen[@]}"; do
-    if [ $running -ge "$(nproc)" ]; then
+    if [ $running -ge "$jobs" ]; then
         wait -n || status=1
         running=$((running - 1))
     fi

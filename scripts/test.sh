@@ -18,7 +18,7 @@ usage: scripts/test.sh [tier ...]
   fuzz      scripts/fuzz.sh, a minute each: the parsers of what comes from outside
   benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
 
-Without a tier: all of them. --help: this text.
+Without a tier: all of them, two at a time. --help: this text.
 TEXT
 }
 
@@ -34,42 +34,34 @@ lint() {
     systemd-analyze security --offline=true --threshold=20 scripts/systemd/ddbnode.service >/dev/null || fail "the service is not confined as it should be"
 }
 
+# Neither an editor nor a debugger looks at what is built here, and it is done sooner without what they need.
+lean=(--disable-index-store -debug-info-format none)
+
 build() {
     say "== build"
-    DDBNODE_STRICT=1 swift build --build-tests 2>&1 | grep -vE '^\[[0-9]+/[0-9]+\]' || true
+    DDBNODE_STRICT=1 swift build "${lean[@]}" --build-tests 2>&1 | grep -vE '^\[[0-9]+/[0-9]+\]' || true
     # Again for its exit code: the filter above has hidden it, and there is nothing left to build.
-    DDBNODE_STRICT=1 swift build --build-tests >/dev/null
+    DDBNODE_STRICT=1 swift build "${lean[@]}" --build-tests >/dev/null
 }
 
-# Servers of several suites at once would starve each other on few cores, so suites run one after another.
+# Servers of several suites at once would starve each other on few cores, so those of a tier run one after another.
 run() {
     say "== $1"
     local log=.build/test-$1.log status=0
     # Without the lock, which whoever tests holds to the end: nothing is built meanwhile.
-    DDBNODE_STRICT=1 swift test --skip-build --ignore-lock --no-parallel --filter "$2" 2>&1 | tee "$log" |
+    DDBNODE_STRICT=1 swift test "${lean[@]}" --skip-build --ignore-lock --no-parallel --filter "$2" 2>&1 | tee "$log" |
         grep --line-buffered -E '^(✔ Suite|✔ Test run|✘)|error:' || status=${PIPESTATUS[0]}
     [ $status -eq 0 ] || fail "tier $1 failed; all it printed is in $log"
 }
 
-# Whole clusters wait for timeouts most of the time, so two halves run side by side.
-cluster() {
-    # Each node has a database of its own: their files are made once.
-    DDBNODE_DATABASES=$(mktemp -d)
-    trap 'rm -rf "$DDBNODE_DATABASES"' EXIT
-    export DDBNODE_DATABASES
-    local PATH=$root/scripts/test:$PATH
-    run cluster-1 '^ClusterTests\.WholeClusters/[A-Q]' &
-    local first=$! status=0
-    (run cluster-2 '^ClusterTests\.(WholeClusters/[^A-Q]|(?!WholeClusters))') || status=1
-    wait "$first" || status=1
-    return $status
-}
+# Each node has a database of its own: their files are made once.
+cluster() { DDBNODE_DATABASES=$databases PATH=$root/scripts/test:$PATH run "$@"; }
 
 # The program as the other tiers test it; what it measures does not matter here.
 benchmark() {
     say "== benchmark"
-    DDBNODE=$root/.build/debug/ddbnode scripts/benchmark.sh --quick --only point-select-16 --only insert --only start --output .build/benchmark-quick \
-        >.build/test-benchmark.log || fail "the benchmark failed; its table is in .build/test-benchmark.log"
+    DDBNODE=$root/.build/debug/ddbnode LOADGEN=$root/.build/debug/loadgen scripts/benchmark.sh --quick --only point-select-16 --only insert --only start \
+        --output .build/benchmark-quick >.build/test-benchmark.log || fail "the benchmark failed; its table is in .build/test-benchmark.log"
 }
 
 faults() {
@@ -96,13 +88,50 @@ drivers() {
 
 capture() {
     say "== capture"
-    local status=0
-    DDBNODE=$root/.build/debug/ddbnode scripts/capture.sh || status=$?
-    case $status in
-        0) ;;
-        77) say "== skipped: capture"; tiers=("${tiers[@]/capture/}") ;;
-        *) fail "the capture failed" ;;
+    DDBNODE=$root/.build/debug/ddbnode scripts/capture.sh
+}
+
+part() {
+    case $1 in
+        cluster-1) cluster "$1" '^ClusterTests\.WholeClusters/[A-Q]' ;;
+        cluster-2) cluster "$1" '^ClusterTests\.(WholeClusters/[^A-Q]|(?!WholeClusters))' ;;
+        pure | database) run "$1" "^(${!1})\\." ;;
+        fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc))) ;;
+        *) "$1" ;;
     esac
+}
+
+begin() {
+    part "$1" &
+    running[$!]=$1
+}
+
+# Waits until no more than so many parts run.
+leave_running() {
+    local pid status
+    while [ ${#running[@]} -gt "$1" ]; do
+        sleep 0.5
+        for pid in "${!running[@]}"; do
+            ! kill -0 "$pid" 2>/dev/null || continue
+            status=0
+            wait "$pid" || status=$?
+            case $status in
+                0) passed+=("${running[$pid]}"); say "== ${running[$pid]} has passed, $SECONDS s from the start" ;;
+                77) say "== skipped: ${running[$pid]}" ;;
+                *) failed+=("${running[$pid]}") ;;
+            esac
+            unset "running[$pid]"
+        done
+    done
+}
+
+# Ends what a process has started: in the background nothing hears of Ctrl-C.
+end_children() {
+    local pid
+    for pid in $(pgrep -P "$1"); do
+        end_children "$pid"
+        kill "$pid" 2>/dev/null || true
+    done
 }
 
 # Folders in memory, where there is room for them: hundreds of databases are made, written to and deleted.
@@ -114,27 +143,35 @@ in_memory() {
 }
 
 cd "$root"
-tiers=("$@")
-[ ${#tiers[@]} -gt 0 ] || tiers=(lint pure database cluster faults suite drivers capture fuzz benchmark)
-case " ${tiers[*]} " in *" --help "* | *" -h "*) usage; exit 0 ;; esac
+all='lint pure database cluster faults suite drivers capture fuzz benchmark'
+tiers=${*:-$all}
+wants() { [[ " $tiers " == *" $1 "* ]]; }
+if wants --help || wants -h; then usage; exit 0; fi
+for tier in $tiers; do [[ " $all " == *" $tier "* ]] || { usage >&2; exit 2; }; done
+# The longest first.
+parts=()
+for name in cluster-1 cluster-2 database drivers faults pure suite benchmark capture; do ! wants "${name%-*}" || parts+=("$name"); done
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
-packages+=(tmux systemd)
+packages+=(tmux systemd procps)
+# Before any server runs: these bring MariaDB's service, which is not to be set up beside them.
+if wants suite || wants drivers; then packages+=(mariadb-test mariadb-test-data); fi
 install_packages
 need_swift
 in_memory
-built=
-for tier in "${tiers[@]}"; do
-    case $tier in
-        lint) lint; continue ;;
-        fuzz) say "== fuzz"; scripts/fuzz.sh || fail "a parser failed"; continue ;;
-        pure | database | cluster | faults | suite | drivers | capture | benchmark) ;;
-        *) usage >&2; exit 2 ;;
-    esac
-    [ -n "$built" ] || build
-    built=yes
-    case $tier in
-        cluster | faults | suite | drivers | capture | benchmark) "$tier" ;;
-        *) run "$tier" "^(${!tier})\\." ;;
-    esac
+declare -A running=()
+passed=() failed=() databases=$(mktemp -d)
+trap 'end_children $$; rm -rf "$databases"' EXIT
+if wants lint; then lint; passed+=(lint); fi
+[ ${#parts[@]} -eq 0 ] || build
+# In the time that the others leave; what goes wrong is told when it is its turn.
+if wants fuzz; then chrt --idle 0 scripts/fuzz.sh --build >/dev/null 2>&1 & fi
+# They wait for timeouts much of the time.
+for name in "${parts[@]}"; do
+    leave_running 1
+    begin "$name"
 done
-say "== passed: ${tiers[*]}"
+leave_running 0
+wait
+if wants fuzz; then begin fuzz; leave_running 0; fi
+[ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
+say "== passed: ${passed[*]}"

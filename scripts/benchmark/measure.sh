@@ -50,6 +50,8 @@ report_profile() {
 begin_load() {
     local name=$1
     shift
+    # Before anybody looks for what it says.
+    : >"$work/$name.out"
     "$loadgen" "$@" --user bench --password "$password" --json >"$work/$name.out" &
     echo $! >"$work/$name.pid"
 }

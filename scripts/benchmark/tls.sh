@@ -41,15 +41,25 @@ compare_tls_select() {
 
 # Others' point selects while clients come by TLS, ask once and go: each takes a handshake.
 compare_tls_storm() {
-    local pair
+    local pair storm rate
     need_gate
     note row tls-storm 'p99 of point selects at 1000/s, beside 500 handshakes a second' 'without them' ms lower 2
+    note row tls-storm-rate 'the handshakes that were made' - 1/s higher 490
     for ((pair = 1; pair <= pairs; pair++)); do
         progress "tls-storm: pair $pair of $pairs"
-        begin_load storm churn "$(encrypted_at gate)" --rate 500 --seconds 600
+        # Each makes one after another. They stand for other machines, so they get the time that is left.
+        for storm in storm-{1..4}; do
+            begin_load $storm churn "$(encrypted_at gate)" --rate 125 --seconds 600
+            chrt --idle --all-tasks --pid 0 "$(pid_of $storm)"
+        done
         load run "$(node_at gate)" --rate 1000 --connections 16 --rows "$rows" --seconds "$seconds"
         note value tls-storm ddbnode $pair "$(calculate "$(figure p99_us) / 1000")"
-        end_load storm
+        rate=0
+        for storm in storm-{1..4}; do
+            end_load $storm
+            rate=$(calculate "$rate + $(figure per_s "$(cat "$work/$storm.out")")")
+        done
+        note value tls-storm-rate ddbnode $pair "$rate"
         load run "$(node_at gate)" --rate 1000 --connections 16 --rows "$rows" --seconds "$seconds"
         note value tls-storm against $pair "$(calculate "$(figure p99_us) / 1000")"
     done
@@ -61,8 +71,8 @@ compare_tls_idle() {
     note row tls-idle "resident memory for an idle client by TLS, $clients of them" 'one without TLS' KiB lower -
     for ((pair = 1; pair <= pairs; pair++)); do
         progress "tls-idle: pair $pair of $pairs"
-        printf '{"limits": {"connectionsMax": %d}}\n' $((clients + 100)) >"$work/crowded.json"
         for address in encrypted_at node_at; do
+            printf '{"limits": {"connectionsMax": %d}}\n' $((clients + 100)) >"$work/crowded.json"
             start_node crowded --role master --config "$work/crowded.json"
             await crowded "$(node_at crowded)" >/dev/null
             note value tls-idle "$([ $address = node_at ] && echo against || echo ddbnode)" $pair \
