@@ -11,6 +11,8 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("InferIsolatedConformances"),
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
+        // Debug builds, which the tests run, keep these checks; they are 7 % of a statement's time in the node.
+        .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
     ] + (strict ? [.treatAllWarnings(as: .error)] : [])
 
 /// What the simulator executes. Thousands of simulated clusters are a test, which takes twenty times as long without the optimizer.

@@ -1,7 +1,7 @@
 /// What a session keeps in its database connection, and so must find again there.
-package struct SessionHold: OptionSet, Hashable, Sendable {
-    package let rawValue: UInt16
-    package init(rawValue: UInt16) { self.rawValue = rawValue }
+@usableFromInline package struct SessionHold: OptionSet, Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt16
+    @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     /// A transaction is open.
     package static let transaction = SessionHold(rawValue: 1)

@@ -211,10 +211,9 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func takeNext() throws(PacketError) -> Bool {
-        let took: Void? = try packets.nextPiece(wholeBytesMax: Self.wholeRowBytesMax) { piece in
+        try packets.handOutPiece(wholeBytesMax: Self.wholeRowBytesMax) { piece in
             if piece.isFirst, piece.isLast { self.take(piece.bytes) } else { self.take(piece) }
         }
-        return took != nil
     }
 
     private func take(_ piece: PayloadPiece) {

@@ -25,6 +25,8 @@ struct PreparedHere {
         let charset: String?
         /// Of one that may have a cursor: the client's number of it.
         var cursor: UInt32?
+
+        func hash(into hasher: inout Hasher) { sql.withUnsafeBytes { hasher.combine(bytes: $0) } }
     }
 
     private static let countMax = 64
@@ -36,10 +38,10 @@ struct PreparedHere {
 
     mutating func find(_ key: Key) -> PreparedOnServer? {
         if let cursor = key.cursor { return withCursors[cursor].flatMap { $0.key == key ? $0 : nil } }
-        guard let found = known[key] else { return nil }
+        guard let found = known.index(forKey: key) else { return nil }
         uses += 1
-        known[key]?.used = uses
-        return found.statement
+        known.values[found].used = uses
+        return known.values[found].statement
     }
 
     /// Gives what it replaces, or what was not used for longest: that is to be closed.
@@ -97,13 +99,15 @@ extension MariaDBConnection {
         key.cursor = values.cursor
         let statement = preparedHere.find(key) ?? prepareFirst(key, sink)
         var id: [UInt8] = []
+        id.reserveCapacity(4 + values.payload.count)
         id.append(littleEndian: statement.id)
         for long in values.long {
             var payload = id
             payload.append(littleEndian: long.parameter)
             (payload + long.bytes).withUnsafeBytes { tell(Command.sendLongData, $0) }
         }
-        send(values.kind.rawValue, id + values.payload, .execution(statement), sink)
+        id += values.payload
+        send(values.kind.rawValue, id, .execution(statement), sink)
     }
 
     /// Both go at once: the server runs what it has prepared last.

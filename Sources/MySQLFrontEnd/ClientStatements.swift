@@ -31,7 +31,7 @@ final class ClientStatement {
         var payload = payload
         // Of the kinds of cursors there is one that servers know.
         hasCursor = (payload.first ?? 0) & 1 != 0
-        if !payload.isEmpty { payload[0] = hasCursor ? 1 : 0 }
+        if (payload.first ?? 0) > 1 { payload[0] &= 1 }
         let cursor = hasCursor ? id : nil
         guard let count = prepared?.parameters.count else {
             unread = payload
@@ -56,7 +56,10 @@ final class ClientStatement {
             return payload
         }
         guard types.count == 2 * count else { return payload }
-        return payload[..<flag] + [1] + types + payload[(flag + 1)...]
+        var whole = payload
+        whole.insert(contentsOf: types, at: flag + 1)
+        whole[flag] = 1
+        return whole
     }
 
     /// A part of a value that comes ahead of the others.

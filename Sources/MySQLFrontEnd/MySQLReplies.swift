@@ -18,6 +18,8 @@ final class MySQLReplies: ReplySink {
     /// The client has the columns of a result set, and not its end.
     private var isInRows = false
     private var owesEOF = false
+    /// Nothing is due before the rest of these rows.
+    private var passesRows = false
     /// A procedure's OUT parameters are a result set of one row, and the packet before that says so: known only when its end has come.
     private var firstRow: [UInt8]?
     /// A part of a row.
@@ -61,6 +63,7 @@ final class MySQLReplies: ReplySink {
     }
 
     private func end() {
+        passesRows = false
         (hasBegun, isInRows, isWithinRow, owesEOF, firstRow, text, refusal) = (false, false, false, false, nil, [], nil)
         guard !shapes.isEmpty else { return }
         if shapes.removeFirst().endsWithFailure, compression == nil, capabilities.contains(.compression) { compression = CompressedStream(channel) }
@@ -92,14 +95,18 @@ final class MySQLReplies: ReplySink {
     private static let heldBytesMax = 4096
 
     private func sendEOF(warnings: UInt64) {
-        var payload: [UInt8] = [0xfe]
-        payload.append(littleEndian: UInt16(clamping: warnings))
-        payload.append(littleEndian: status.rawValue)
-        send(payload)
+        write {
+            PacketWriter.head(bytes: 5, sequence: &sequence, into: &$0)
+            $0.append(0xfe)
+            $0.append(littleEndian: UInt16(clamping: warnings))
+            $0.append(littleEndian: status.rawValue)
+        }
     }
 
     private func sendOK(_ end: ResultEnd, first: UInt8 = 0) {
-        var payload = [first]
+        var payload: [UInt8] = []
+        payload.reserveCapacity(64)
+        payload.append(first)
         payload.append(lengthEncoded: end.affected)
         payload.append(lengthEncoded: end.insertID)
         // A proof of the node's certificate is read to the packet's end.
@@ -118,7 +125,7 @@ final class MySQLReplies: ReplySink {
 
     func columns(_ columns: [ColumnDefinition]) {
         guard let shape = begin() else { return }
-        isInRows = true
+        (isInRows, passesRows) = (true, false)
         switch shape.kind {
         case .result, .preparation, .fetched: break
         case .nothing, .done, .end, .text: return
@@ -138,6 +145,7 @@ final class MySQLReplies: ReplySink {
     }
 
     func row(_ row: borrowing ResultRow) {
+        if passesRows { return send(row.payload) }
         guard let shape = shapes.first else { return }
         switch shape.kind {
         case .result, .fetched:
@@ -147,6 +155,7 @@ final class MySQLReplies: ReplySink {
             }
             if owesEOF { endColumns() }
             _ = begin()
+            passesRows = true
             send(row.payload)
         case .fields:
             _ = begin()

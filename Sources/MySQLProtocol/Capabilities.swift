@@ -1,9 +1,9 @@
 /// What a client and a server can do, as bits; MariaDB's own begin at bit 32.
 ///
 /// Source: https://mariadb.com/kb/en/connection/#capabilities
-package struct Capabilities: OptionSet, Sendable {
-    package let rawValue: UInt64
-    package init(rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct Capabilities: OptionSet, Sendable {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// Of a server: it has none of MariaDB's own.
     package static let longPassword = Capabilities(rawValue: 1 << 0)

@@ -118,6 +118,11 @@ package struct PacketReader: Sendable {
         return takePiece(UnderWay(packetBytes: count, left: count, bytes: count), isFirst: true, body)
     }
 
+    /// The same for every row of every result: from another module, generic code is not specialized. False: there is none.
+    package mutating func handOutPiece(wholeBytesMax: Int, _ body: (PayloadPiece) -> Void) throws(PacketError) -> Bool {
+        try nextPiece(wholeBytesMax: wholeBytesMax, body) != nil
+    }
+
     /// What is there of the packet at hand.
     private mutating func takePiece<Value>(_ payload: UnderWay, isFirst: Bool, _ body: (PayloadPiece) -> Value) -> Value? {
         let piece = buffer[start...].prefix(payload.left)

@@ -49,7 +49,7 @@ package struct PacketsUnderWay: Sendable {
         while !rest.isEmpty || (packetLeft == 0 && payloadLeft == 0 && !isLast) {
             if packetLeft == 0 { beginPacket(&sequence, &output) }
             let piece = rest.prefix(packetLeft)
-            output.append(contentsOf: piece)
+            output.append(contentsOf: UnsafeRawBufferPointer(rebasing: piece))
             packetLeft -= piece.count
             rest = UnsafeRawBufferPointer(rebasing: rest[piece.endIndex...])
         }

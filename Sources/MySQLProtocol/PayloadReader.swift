@@ -53,7 +53,7 @@ package struct PayloadReader {
 }
 
 extension [UInt8] {
-    package mutating func append(littleEndian value: some FixedWidthInteger) {
+    @inlinable package mutating func append(littleEndian value: some FixedWidthInteger) {
         Swift.withUnsafeBytes(of: value.littleEndian) { append(contentsOf: $0) }
     }
 

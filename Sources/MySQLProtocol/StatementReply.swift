@@ -27,9 +27,9 @@ package struct StatementEnd: Sendable, Equatable {
 }
 
 /// What the server says of the session with each end.
-package struct ServerStatus: OptionSet, Sendable {
-    package let rawValue: UInt16
-    package init(rawValue: UInt16) { self.rawValue = rawValue }
+@usableFromInline package struct ServerStatus: OptionSet, Sendable {
+    @usableFromInline package let rawValue: UInt16
+    @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     package static let inTransaction = ServerStatus(rawValue: 0x0001)
     package static let autocommit = ServerStatus(rawValue: 0x0002)

@@ -26,6 +26,7 @@ package final class ClientService {
     let pool: ConnectionPool
     let lanes: StatementLanes
     var kinds = StatementKinds()
+    var texts = ClassifiedTexts()
     var knownAccounts = KnownAccounts()
     var recentLogins = RecentLogins()
     let relayedLogins: RelayedLogins

@@ -366,7 +366,8 @@ package final class ClientSession: TurnEndWork {
     func masterChanged() { forwarded?.masterChanged() }
 
     private func read(_ sql: [UInt8], _ mode: LexicalMode) -> Result<Classification, Unsorted> {
-        sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
+        guard form.isText else { return service.texts.read(sql, mode: mode, prepared: prepared) }
+        return sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
     }
 
     private func refusal(of result: Result<Classification, Unsorted>) -> ReplyError? {

@@ -1,8 +1,8 @@
 /// What a statement does to its session, or needs from it: what decides whether a session can share connections.
-package struct SessionFacts: OptionSet, Hashable, Sendable {
-    package let rawValue: UInt64
+@usableFromInline package struct SessionFacts: OptionSet, Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt64
 
-    package init(rawValue: UInt64) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt64) { self.rawValue = rawValue }
 
     /// SET of a variable of the session, by whatever spelling; also NAMES, CHARACTER SET and ROLE.
     package static let setsSessionVariable = SessionFacts(rawValue: 1 << 0)

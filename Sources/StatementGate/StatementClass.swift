@@ -43,10 +43,10 @@ package enum StatementClass: Int, CaseIterable, Hashable, Sendable {
 }
 
 /// The classes of all that was found in a text.
-package struct StatementClasses: OptionSet, Hashable, Sendable {
-    package let rawValue: UInt16
+@usableFromInline package struct StatementClasses: OptionSet, Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt16
 
-    package init(rawValue: UInt16) { self.rawValue = rawValue }
+    @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
 
     package init(_ statementClass: StatementClass) { rawValue = 1 << UInt16(statementClass.rawValue) }
 
@@ -60,6 +60,6 @@ package struct StatementClasses: OptionSet, Hashable, Sendable {
     /// The member of the highest rank; `.read` for none.
     package var highest: StatementClass {
         if rawValue == 1 { return .read }
-        return all.max { $0.rank < $1.rank } ?? .read
+        return StatementClass.byRank.last { contains($0) } ?? .read
     }
 }
