@@ -23,7 +23,8 @@ struct ChurnCommand: ParsableCommand {
 
     func run() throws {
         EarlyEnd.watchSignals()
-        var schedule = OpenLoopSchedule(startNs: monotonicNs(), perSecond: rate, seconds: seconds)
+        let beganNs = monotonicNs()
+        var schedule = OpenLoopSchedule(startNs: beganNs, perSecond: rate, seconds: seconds)
         var (failed, firstFailure) = (UInt64(0), nil as String?)
         var latency = Histogram()
         var held: [OpenSocket] = []
@@ -42,7 +43,7 @@ struct ChurnCommand: ParsableCommand {
                 firstFailure = firstFailure ?? error.words
             }
         }
-        try show(schedule.taken, latency, failed, firstFailure)
+        try show(schedule.taken, in: Double(monotonicNs() - beganNs) / 1e9, latency, failed, firstFailure)
     }
 
     private func waitUntil(_ due: UInt64) {
@@ -68,7 +69,7 @@ struct ChurnCommand: ParsableCommand {
         }
     }
 
-    private func show(_ opened: UInt64, _ latency: Histogram, _ failed: UInt64, _ firstFailure: String?) throws {
+    private func show(_ opened: UInt64, in seconds: Double, _ latency: Histogram, _ failed: UInt64, _ firstFailure: String?) throws {
         var report = Report()
         report.add("opened", .count(opened))
         report.add("seconds", .measure(seconds))

@@ -34,7 +34,8 @@ struct OpenSocket {
         }
     }
 
-    private static let clientTLS = Result { () throws(TransportError) in try TLSContext.toServer() }
+    /// With the key exchange that OpenSSL prefers by itself, whatever this system does.
+    private static let clientTLS = Result { () throws(TransportError) in try TLSContext.toServer(groups: "X25519") }
     /// Of a buffer that `receive` is given: the rest is for what comes out of it.
     private static let wirePart = 3
 

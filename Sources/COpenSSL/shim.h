@@ -24,6 +24,7 @@ static inline void ddb_set_up(SSL_CTX *context, int oldest_version) {
     // An idle connection keeps no buffers.
     SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER);
 }
+static inline int ddb_set_groups(SSL_CTX *context, const char *names) { return SSL_CTX_set1_groups_list(context, names); }
 static inline int ddb_add_to_chain(SSL_CTX *context, X509 *certificate) { return SSL_CTX_add1_chain_cert(context, certificate); }
 // Whether that error says that there is nothing more, rather than something wrong.
 static inline int ddb_is_end_of_pem(unsigned long error) {

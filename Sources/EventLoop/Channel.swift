@@ -2,39 +2,6 @@ import CSystem
 import Glibc
 package import SystemIO
 
-/// Why a channel ended.
-package enum ChannelEnd: Equatable, Sendable, CustomStringConvertible {
-    /// The node closed it.
-    case closedHere
-    /// The peer reset the connection, or closed both directions.
-    case hungUp
-    case failed(SystemError)
-    /// Its transport could not be agreed on, or was broken into.
-    case insecure(TransportError)
-
-    package var description: String {
-        switch self {
-        case .closedHere: "closed by this node"
-        case .hungUp: "closed or reset by the other side"
-        case .failed(let error): error.description
-        case .insecure(let error): error.description
-        }
-    }
-}
-
-/// Hears what happens on a channel. The channel holds it strongly until `ended` was called.
-package protocol ChannelHandler: AnyObject {
-    /// Bytes arrived; they are gone when this returns.
-    func received(_ bytes: UnsafeRawBufferPointer)
-    /// The peer will send no more; it may still read.
-    func inputEnded()
-    /// What waits to be sent fell below the low-water mark after it had been above the high-water mark. It may be told of from within the very
-    /// write that went above it.
-    func drained()
-    /// The descriptor is closed; nothing more is told after this.
-    func ended(_ end: ChannelEnd)
-}
-
 /// A connected stream socket on the loop: buffered writes with back-pressure, reads that can be paused.
 ///
 /// Writes gather until the turn ends and leave in one system call. What a peer does not read waits here without limit,
@@ -56,6 +23,10 @@ package final class Channel: Watcher, TurnEndWork {
     private var unsealed: [UInt8] = []
     /// Asked for a transport when the other side begins with one; nil: it has shown that, or none is offered.
     package var offer: (() -> (any Transport)?)?
+    /// The other side began the transport: anybody may, so the work of agreeing is not done on the loop.
+    private var isAnswering = false
+    /// That work is under way, and nothing is read meanwhile.
+    private var isAgreeing = false
     private var sent = 0
     /// Bytes that the system took, and bytes that were written, since the start; kept after the end.
     package private(set) var sentTotal: UInt64 = 0
@@ -108,16 +79,29 @@ package final class Channel: Watcher, TurnEndWork {
     /// The same, of which the other side begins.
     /// - Parameter bytes: what came behind its wish for it, and is to be read by that transport alone: anybody could have put it there.
     package func awaitSecurity(by transport: any Transport, _ bytes: [UInt8]) {
-        self.transport = transport
+        (self.transport, isAnswering) = (transport, true)
         limitAgreement()
-        for start in stride(from: 0, to: bytes.count, by: loop.readBuffer.count) where isOpen {
-            bytes[start..<min(start + loop.readBuffer.count, bytes.count)].withUnsafeBytes { take($0) }
+        if !bytes.isEmpty { agree(transport, bytes) }
+    }
+
+    private func agree(_ own: any Transport, _ bytes: [UInt8]) {
+        let step = HandshakeStep(own, bytes)
+        (transport, isAgreeing) = (step, true)
+        want(.readable, false)
+        step.run(beside: loop) { [self] outcome in
+            guard isOpen else { return }
+            (transport, isAgreeing) = (outcome.transport, false)
+            want(.readable, !readingPaused)
+            outbound += outcome.answer
+            if let error = outcome.error { return refuse(error) }
+            outcome.bytes.withUnsafeBytes { opened($0, isLast: outcome.isLast) }
         }
     }
 
     private func limitAgreement() {
-        loop.after(milliseconds: Self.agreementMs) { [weak self] in
-            if let self, !(self.transport?.isReady ?? true) { self.fail(TransportError("the other side does not answer by TLS")) }
+        // Strong: a weak reference would slow down every use of the channel.
+        loop.after(milliseconds: Self.agreementMs) { [self] in
+            if !(transport?.isReady ?? true) { fail(TransportError("the other side does not answer by TLS")) }
         }
     }
 
@@ -260,8 +244,10 @@ package final class Channel: Watcher, TurnEndWork {
 
     package func resumeReading() {
         readingPaused = false
-        if !inputOver { want(.readable, true) }
+        if reads { want(.readable, true) }
     }
+
+    private var reads: Bool { !readingPaused && !inputOver && !isAgreeing }
 
     private func want(_ what: Readiness, _ on: Bool) {
         let new = on ? interest.union(what) : interest.subtracting(what)
@@ -271,15 +257,15 @@ package final class Channel: Watcher, TurnEndWork {
     }
 
     package func became(_ ready: Readiness) {
-        if ready.contains(.readable) || (ready.contains(.hangUp) && !inputOver && !readingPaused) { readAvailable() }
+        if ready.contains(.readable) || (ready.contains(.hangUp) && reads) { readAvailable() }
         if isOpen, ready.contains(.writable) { flush() }
         // Reported for as long as the descriptor is watched, so it must end here or burn the loop.
-        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), inputOver || readingPaused || ready.contains(.error) { end(socketEnd()) }
+        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !reads || ready.contains(.error) { end(socketEnd()) }
     }
 
     private func readAvailable() {
         for _ in 0..<Self.readsPerEvent {
-            guard isOpen, !readingPaused, !inputOver else { return }
+            guard isOpen, reads else { return }
             let count = read(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count)
             if count > 0 {
                 take(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
@@ -301,22 +287,28 @@ package final class Channel: Watcher, TurnEndWork {
     private func take(_ bytes: UnsafeRawBufferPointer) {
         if let offer {
             self.offer = nil
-            if transport == nil, bytes.first == Self.firstByteOfTLS {
-                transport = offer()
-                limitAgreement()
-            }
+            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = offer() { return awaitSecurity(by: offered, Array(bytes)) }
         }
         guard let transport else { return handler?.received(bytes) ?? () }
+        if isAnswering, !transport.isReady { return agree(transport, Array(bytes)) }
         do throws(TransportError) {
-            let opened = try transport.open(bytes, into: loop.openedBuffer, answering: &outbound)
-            if outboundBytes > 0 { askFlush() }
-            if opened.count > 0 { handler?.received(UnsafeRawBufferPointer(rebasing: loop.openedBuffer[..<opened.count])) }
-            if opened.isLast, isOpen, !inputOver { endInput() }
+            let found = try transport.open(bytes, into: loop.openedBuffer, answering: &outbound)
+            opened(UnsafeRawBufferPointer(rebasing: loop.openedBuffer[..<found.count]), isLast: found.isLast)
         } catch {
-            // The other side is told why, if it listens.
-            flush()
-            end(.insecure(error))
+            refuse(error)
         }
+    }
+
+    private func opened(_ bytes: UnsafeRawBufferPointer, isLast: Bool) {
+        if outboundBytes > 0 { askFlush() }
+        if !bytes.isEmpty { handler?.received(bytes) }
+        if isLast, isOpen, !inputOver { endInput() }
+    }
+
+    /// The other side is told why, if it listens.
+    private func refuse(_ error: TransportError) {
+        flush()
+        end(.insecure(error))
     }
 
     private func endInput() {

@@ -58,6 +58,8 @@ package final class EventLoop {
     private var timers = TimerHeap<() -> Void>()
     private var armedDeadline: UInt64?
     private var turnEnd: [any TurnEndWork] = []
+    /// The round at hand.
+    private var turnEnding: [any TurnEndWork] = []
     /// The way in from other threads.
     package let inbox: LoopInbox
     /// What others can have run here: see `LoopCallback`.
@@ -70,6 +72,9 @@ package final class EventLoop {
     let readBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 128 << 10, alignment: 16)
     /// What a transport finds in it, and in the part of a record that came before.
     let openedBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 160 << 10, alignment: 16)
+
+    /// See `HandshakeStep`.
+    let handshakes = DispatchQueue(label: "ddbnode.handshakes")
 
     /// The loop lives as long as the process: releasing it is a mistake.
     init(on queue: DispatchQueue) throws(SystemError) {
@@ -173,9 +178,9 @@ package final class EventLoop {
 
     private func finishTurn() {
         while !turnEnd.isEmpty {
-            let works = turnEnd
-            turnEnd.removeAll(keepingCapacity: true)
-            for work in works { work.turnEnded() }
+            swap(&turnEnd, &turnEnding)
+            for work in turnEnding { work.turnEnded() }
+            turnEnding.removeAll(keepingCapacity: true)
         }
     }
 

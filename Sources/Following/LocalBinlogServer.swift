@@ -50,15 +50,30 @@ import Replication
     /// What the journal's file holds is not what was written to it.
     package var damaged: (@LoopActor () -> Void)?
 
-    package init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal) throws {
+    /// Which no ordinary user can listen on, and IANA has given to nobody.
+    private static let privilegedPorts: ClosedRange<UInt16> = 954...988
+
+    /// - Parameter isOutlived: the database lives on where this process is killed, and believes whoever has the port then.
+    package init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal, isOutlived: Bool = false) throws {
         self.loop = loop
         self.log = log
         self.journal = journal
         unproven = Doorstep(loop, milliseconds: Self.proofMs)
         login = Login(user: "ddbnode_relay", password: try Digests.randomHex(16))
-        listener = try Listener(loop, host: "127.0.0.1", port: 0) { [weak self] in
+        if isOutlived {
+            for port in Self.privilegedPorts.shuffled() where listener == nil { listener = try? listen(on: port) }
+            guard listener == nil else { return }
+            log.warning(
+                "local binlog server: should this node be killed, another user of the machine could take its port and feed the database; "
+                    + "give the node CAP_NET_BIND_SERVICE")
+        }
+        listener = try listen(on: 0)
+    }
+
+    private func listen(on port: UInt16) throws -> Listener {
+        try Listener(loop, host: "127.0.0.1", port: port) { [weak self] in
             self?.accepted($0)
-        } exhausted: { _ in
+        } exhausted: { [log] _ in
             log.warning("local binlog server: no descriptor left for the database's replica")
         }
     }

@@ -57,7 +57,7 @@ import SystemIO
         self.context = context
         self.snapshots = snapshots
         self.journal = journal
-        relay = try LocalBinlogServer(context.loop, context.log, journal)
+        relay = try LocalBinlogServer(context.loop, context.log, journal, isOutlived: context.settings.database.mode == .external)
         applier = Applier(context.loop, context.control, context.applied, context.log)
         applyHold = ApplyHold(context.loop, relay, journal)
         poll = PositionPoll(

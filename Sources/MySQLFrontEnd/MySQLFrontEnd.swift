@@ -277,7 +277,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     func resumeReading() { channel.resumeReading() }
     var host: PeerHost { PeerHost(of: channel.descriptor) }
     var remoteAddress: String? { PeerHost.remoteAddress(of: channel.descriptor) }
-    var agreement: TransportAgreement? { channel.transport?.agreement }
+    var transport: (any Transport)? { channel.transport }
     var stuckSinceMs: Int? { channel.stuckSinceMs }
     func closeWhenSent() { replies.closeWhenSent() }
     func close() { channel.close() }

@@ -111,6 +111,10 @@ package struct TLSSettings: Sendable, Equatable {
     package var operators: [String] = []
     package var version = TLSVersion.tls12
     package var ciphers: String?
+    package var groups: String?
+
+    /// Byte by byte: an authority may give a name that merely looks alike to somebody else.
+    package func isOperator(_ name: String) -> Bool { operators.contains { $0.utf8.elementsEqual(name.utf8) } }
 }
 
 /// What makes nodes one cluster.

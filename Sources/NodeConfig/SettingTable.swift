@@ -73,7 +73,7 @@ extension SettingKey {
             "Certificates that vouch for those of clients, a PEM file; for accounts with `REQUIRE X509`, `ISSUER` or `SUBJECT`."),
         SettingKey(
             "tls.revocations", \.tls.revocations, ValueForm.path.orNone(), reloadable: true,
-            "Lists of the certificates that were taken back, one of each authority, a PEM file."),
+            "Lists of the certificates that were taken back, one of each authority up to the root, a PEM file."),
         SettingKey(
             "tls.operators", \.tls.operators, .names, reloadable: true,
             "Who shows a certificate with one of these names (CN) is an operator on the text port, and needs no account."),
@@ -83,6 +83,10 @@ extension SettingKey {
             reloadable: true, fallback: "those that are not weak",
             "What clients may use, by OpenSSL's names with `:` between them: of TLS 1.3 (`TLS_…`), of 1.2, or both; where none of one is named, its usual ones stay. The nodes' own, `TLS_AES_128_GCM_SHA256`, always does."
         ),
+        SettingKey(
+            "tls.groups", \.tls.groups, ValueForm.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).orNone(),
+            reloadable: true, fallback: "those of the system",
+            "For the key exchange, by OpenSSL's names with `:` between them, as `X25519:P-256`. Other nodes' systems must allow one of them."),
         SettingKey(
             "authentication", \.authentication, .choice,
             "`none`: whoever can connect runs SQL as the node's client account. `accounts`: `.auth user password` against MariaDB's accounts comes first."

@@ -35,7 +35,7 @@ package enum ClientCertificates {
         clients.authorities = try settings.authorities.map { (path) throws(Problem) in try read(path, "tls.authorities") }
         clients.revocations = try settings.revocations.map { (path) throws(Problem) in try read(path, "tls.revocations") }
         clients.minimum = settings.version == .tls13 ? .tls13 : .tls12
-        clients.ciphers = settings.ciphers
+        (clients.ciphers, clients.groups) = (settings.ciphers, settings.groups)
         clients.isRequired = settings.clients == .require
         return clients
     }

@@ -292,8 +292,21 @@ import Verifying
         elections.stop()
         activeRole?.stop()
         clients.end()
+        guard settings.database.mode == .external, activeRole is SlaveRole else { return leaveDatabase(killing: hasWaiting) }
+        // It lives on, and would take the log from whoever listens next where this node did.
+        let timer = loop.after(milliseconds: Self.lastWordMs) { [self] in control.use(nil) }
+        control.query("STOP SLAVE IO_THREAD") { [self] result in
+            loop.cancel(timer)
+            if case .failure(let error) = result { log.warning("the database may go on as a replica: run STOP SLAVE there", ["error": "\(error)"]) }
+            leaveDatabase(killing: false)
+        }
+    }
+
+    private static let lastWordMs = 3000
+
+    private func leaveDatabase(killing: Bool) {
         useDatabase(nil)
-        if let database { database.stop(killing: hasWaiting) } else { whenStopped?() }
+        if let database { database.stop(killing: killing) } else { whenStopped?() }
     }
 }
 

@@ -64,7 +64,7 @@ extension ClientSession {
         case .client: false
         case .folder, .secret: true
         // The list may have changed since.
-        case .certificate(let name): service.settings.tls.operators.contains(name)
+        case .certificate(let name): service.settings.tls.isOperator(name)
         }
     }
 

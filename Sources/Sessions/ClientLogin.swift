@@ -207,6 +207,7 @@ extension ClientSession {
 
     /// A slave's node passes on who its client is, as the database there had it proved.
     func logIn(_ login: ForwardedLogin) {
+        guard !isOverdue else { return turnOut(.noLogin) }
         local.leaveLogin()
         isAuthenticated = false
         var account = login.account

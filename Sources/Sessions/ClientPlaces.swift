@@ -2,6 +2,8 @@ import EventLoop
 package import LineProtocol
 import NodeConfig
 import NodeCore
+import NodeLogging
+import TLS
 
 /// How many clients there is room for, whatever protocol they speak, and who holds a place for nothing.
 extension ClientService {
@@ -52,11 +54,19 @@ extension ClientService {
     func sweep() {
         sweepStrangers()
         sweepUnread()
+        sweepRevoked()
         let limit = settings.limits.idleMs
         guard limit > 0 else { return }
         let old = EventLoop.nowMs() - limit
         for session in Array(sessions.values) where session.isIdle && !session.isReplica && session.lastActiveMs < old {
             session.turnOut(ReplyError(.idleTimeout, "nothing was asked for \(limit) ms (limits.idleMs); connect again"))
+        }
+    }
+
+    private func sweepRevoked() {
+        for session in Array(sessions.values) where common.encryption.hasRevoked(session.client?.transport) {
+            log.record("a client was disconnected whose certificate counts no more", ["who": session.who])
+            session.client?.close()
         }
     }
 

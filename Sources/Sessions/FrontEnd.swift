@@ -25,7 +25,7 @@ package protocol FrontEnd: AnyObject {
     /// The same in digits, as the database matches accounts by it; nil: on this machine.
     var remoteAddress: String? { get }
     /// How its connection is encrypted; nil: it is not.
-    var agreement: TransportAgreement? { get }
+    var transport: (any Transport)? { get }
     /// Since when the client has taken nothing of what waits for it, by the loop's clock; nil: nothing waits.
     var stuckSinceMs: Int? { get }
     /// Ends the connection, once the client has its replies.
@@ -35,4 +35,5 @@ package protocol FrontEnd: AnyObject {
 
 extension FrontEnd {
     package func logInAgain() {}
+    package var agreement: TransportAgreement? { transport?.agreement }
 }

@@ -12,7 +12,7 @@ extension ClientSession {
 
     /// For commands that change the cluster. `done` hears why the client may not, or nil; everybody may where clients have no accounts.
     func ifAdministrator(_ done: @escaping (ReplyError?) -> Void) {
-        askDatabase(Self.operatorsQuestion, done) { account, error in
+        askDatabase(Self.operatorsQuestion, isOfServer: true, done) { account, error in
             guard let error else { return nil }
             guard error.number == Self.missingPrivilege else { return error.reply }
             return ReplyError(
@@ -23,7 +23,7 @@ extension ClientSession {
 
     /// For KILL of another account's session, which needs CONNECTION ADMIN.
     func ifConnectionAdministrator(_ done: @escaping (ReplyError?) -> Void) {
-        askDatabase("SET GLOBAL connect_timeout = @@GLOBAL.connect_timeout", done) { _, error in error?.reply }
+        askDatabase("SET GLOBAL connect_timeout = @@GLOBAL.connect_timeout", isOfServer: true, done) { _, error in error?.reply }
     }
 
     /// For what tells of all rows in `scope`.
@@ -46,11 +46,23 @@ extension ClientSession {
     private static let noSuchTable = 1146
     private static let noSuchDatabase = 1049
 
+    /// - Parameter isOfServer: nothing that a session has made, as a temporary table, changes the answer.
     private func askDatabase(
-        _ question: String, _ done: @escaping (ReplyError?) -> Void,
+        _ question: String, isOfServer: Bool = false, _ done: @escaping (ReplyError?) -> Void,
         judging judge: @escaping (String, DatabaseError?) -> ReplyError?
     ) {
         guard let account = local.account else { return done(nil) }
+        if local.isBoundToLogin {
+            guard let own = local.pinned else { return done(.loginLost) }
+            guard isOfServer else {
+                let words = "this takes a second login, which the node can't make for \(account.user); use ddbnode console, or ddbnode verify"
+                return done(ReplyError(.adminRefused, words))
+            }
+            return own.query(question) { [weak self] result in
+                guard let self, self.isConnected else { return }
+                if case .failure(let error) = result { done(judge(account.user, error)) } else { done(judge(account.user, nil)) }
+            }
+        }
         service.ask {
             $0.logins.ask(question, as: account, done: $1)
         } done: { [weak self] (result: Result<DatabaseError?, PoolError>) in

@@ -8,6 +8,8 @@ package struct ClientTLS: Sendable, Equatable {
     package var minimum = TLSContext.Version.tls12
     /// OpenSSL's names with `:` between them; nil: its own choice, without what is weak.
     package var ciphers: String?
+    /// For the key exchange, likewise; nil: those of the system.
+    package var groups: String?
     /// Who comes without TLS is refused.
     package var isRequired = false
 

@@ -122,6 +122,12 @@ package final class Encryption: Sendable {
         channel.transport != nil || !state.withLock({ $0.clients?.isRequired ?? false }) || channel.isLocal
     }
 
+    /// Whether a client came with a certificate that was revoked since, or for which nobody vouches any more.
+    package func hasRevoked(_ transport: (any Transport)?) -> Bool {
+        guard transport?.agreement?.certificate != nil, let transport = transport as? TLSTransport else { return false }
+        return !(state.withLock(\.comers).map(transport.isTrusted) ?? false)
+    }
+
     /// Until the certificate that clients see has ended; nil: they see none.
     package var secondsLeft: Int? { state.withLock(\.expiry).map { $0 - time(nil) } }
 }

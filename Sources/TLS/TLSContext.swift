@@ -1,4 +1,5 @@
 import COpenSSL
+import Digests
 package import EventLoop
 
 /// What all connections of a kind have in common: who this side is, and what it takes from the other.
@@ -16,6 +17,8 @@ package final class TLSContext: @unchecked Sendable {
     let isServer: Bool
     /// The first is the one by which this side begins.
     let keys: [ClusterKey]
+    /// A digest of what clients' certificates are judged by; empty: none is asked for.
+    private(set) var trusted: [UInt8] = []
 
     private init(isServer: Bool, _ keys: [ClusterKey] = [], minimum: Version = .tls12) throws(TransportError) {
         guard let pointer = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else { throw .openSSL("no TLS") }
@@ -48,7 +51,9 @@ package final class TLSContext: @unchecked Sendable {
     package static func forComers(_ clients: ClientTLS?, _ keys: [ClusterKey]) throws(TransportError) -> TLSContext {
         let context = try TLSContext(isServer: true, keys, minimum: clients?.minimum ?? .tls13)
         SSL_CTX_set_psk_find_session_callback(context.pointer, TLSTransport.findKey)
+        SSL_CTX_set_num_tickets(context.pointer, 1)
         guard let clients else { return context }
+        if let groups = clients.groups { try context.take(groups: groups) }
         if let ciphers = clients.ciphers { try context.take(ciphers) }
         try clients.identity.use(in: context.pointer)
         if let authorities = clients.authorities { try context.ask(for: authorities, clients.revocations) }
@@ -61,10 +66,11 @@ package final class TLSContext: @unchecked Sendable {
     ///   - authorities: what vouches for the server, as PEM; nil: whoever it is.
     ///   - host: whom the server's certificate must name; a name or an address.
     package static func toServer(
-        identity: TLSIdentity? = nil, authorities: [UInt8]? = nil, host: String? = nil, ciphers: String? = nil
+        identity: TLSIdentity? = nil, authorities: [UInt8]? = nil, host: String? = nil, ciphers: String? = nil, groups: String? = nil
     ) throws(TransportError) -> TLSContext {
         let context = try TLSContext(isServer: false)
         if let ciphers { try context.take(ciphers) }
+        if let groups { try context.take(groups: groups) }
         try identity?.use(in: context.pointer)
         guard let authorities else { return context }
         try context.trust(authorities, nil)
@@ -93,8 +99,13 @@ package final class TLSContext: @unchecked Sendable {
         if !old.isEmpty, SSL_CTX_set_cipher_list(pointer, old.joined(separator: ":")) != 1 { throw .openSSL("no cipher among \(ciphers)") }
     }
 
+    private func take(groups: String) throws(TransportError) {
+        guard ddb_set_groups(pointer, groups) == 1 else { throw .openSSL("OpenSSL does not know all of the groups \(groups)") }
+    }
+
     private func ask(for authorities: [UInt8], _ revocations: [UInt8]?) throws(TransportError) {
         for authority in try trust(authorities, revocations) { SSL_CTX_add_client_CA(pointer, authority.pointer) }
+        trusted = Digests.hmacSHA256(key: authorities, revocations ?? [0])
         // None is needed; one that is shown must be good.
         SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil)
     }
@@ -114,7 +125,8 @@ package final class TLSContext: @unchecked Sendable {
                 return X509_STORE_add_crl(store, list) == 1
             }
             guard count > 0 else { throw .openSSL("there is no list of revoked certificates in it") }
-            flags |= UInt(X509_V_FLAG_CRL_CHECK)
+            // Up to a root: an authority may be revoked, too.
+            flags = UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL)
         }
         X509_STORE_set_flags(store, flags)
         return certificates

@@ -51,7 +51,7 @@ final class TLSTransport: Transport {
     private func read(into room: UnsafeMutableRawBufferPointer) throws(TransportError) -> OpenedBytes {
         var count = 0
         while count < room.count {
-            ERR_clear_error()
+            Self.forgetErrors()
             let new = SSL_read(ssl, room.baseAddress.map { $0 + count }, Int32(room.count - count))
             guard new <= 0 else {
                 count += Int(new)
@@ -67,9 +67,12 @@ final class TLSTransport: Transport {
         return OpenedBytes(count: count, isLast: false)
     }
 
+    /// Those of the thread, which would be taken for the next call's. To look is much cheaper than to clear.
+    private static func forgetErrors() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
+
     func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
         try writing(into: &wire) { () throws(TransportError) in
-            ERR_clear_error()
+            Self.forgetErrors()
             var done = 0
             while done < bytes.count {
                 let new = bytes.withUnsafeBytes { SSL_write(ssl, $0.baseAddress.map { $0 + done }, Int32(clamping: bytes.count - done)) }
@@ -115,6 +118,22 @@ final class TLSTransport: Transport {
     var commonName: String? {
         guard agreement?.certificate != nil, let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init) else { return nil }
         return certificate.commonName
+    }
+
+    /// By what the other side's certificate was found good last.
+    private lazy var trusted = context.trusted
+
+    /// Whether the other side's certificate would be taken by that context, too.
+    func isTrusted(by new: TLSContext) -> Bool {
+        guard new.trusted != trusted else { return true }
+        defer { ERR_clear_error() }
+        guard let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init), let check = X509_STORE_CTX_new() else { return false }
+        defer { X509_STORE_CTX_free(check) }
+        guard X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(new.pointer), certificate.pointer, SSL_get_peer_cert_chain(ssl)) == 1,
+            X509_STORE_CTX_set_default(check, "ssl_client") == 1, X509_verify_cert(check) == 1
+        else { return false }
+        trusted = new.trusted
+        return true
     }
 
     var fingerprint: [UInt8]? {

@@ -81,7 +81,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private func learnStanding() {
         guard let transport = channel.transport else { return }
         if transport.isNode { return session.standing = .secret }
-        guard let name = transport.commonName, door.service.settings.tls.operators.contains(name) else { return }
+        guard let name = transport.commonName, door.service.settings.tls.isOperator(name) else { return }
         session.standing = .certificate(name)
     }
 
@@ -123,7 +123,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     func resumeReading() { channel.resumeReading() }
     var host: PeerHost { PeerHost(of: channel.descriptor) }
     var remoteAddress: String? { PeerHost.remoteAddress(of: channel.descriptor) }
-    var agreement: TransportAgreement? { channel.transport?.agreement }
+    var transport: (any Transport)? { channel.transport }
     var stuckSinceMs: Int? { channel.stuckSinceMs }
     func closeWhenSent() { channel.closeWhenSent() }
     func close() { channel.close() }

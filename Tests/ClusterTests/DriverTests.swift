@@ -124,6 +124,9 @@ extension WholeClusters {
                 let own = try Driver(node, user: user)
                 #expect(try own.run("SELECT CURRENT_USER()") == ["\(user)@localhost"])
                 try own.refused(1227, "SET sql_log_bin = 0")
+                // Root has it already.
+                if geteuid() != 0 { try node.root("GRANT REPLICATION MASTER ADMIN ON *.* TO '\(user)'@localhost") }
+                #expect(try !Driver(node, user: user).run(".events").isEmpty)
                 let client = "mariadb --no-defaults -u \(user) -e 'SELECT 1'"
                 #expect(Processes.shell("\(client) -h 127.0.0.1 -P \(port)").output.contains("not for clients"))
                 try node.connect().refused("AUTH", ".auth \(user) p")

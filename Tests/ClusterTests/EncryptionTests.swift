@@ -98,12 +98,13 @@ extension WholeClusters {
 
         @Test func `both ports refuse old versions, weak ciphers and renegotiation, and resume sessions`() throws {
             let port = Ports.next()
-            try Cluster.run(slaves: 0, ["mysql": #"{"listen": "127.0.0.1:\#(port)"}"#]) { cluster in
+            try Cluster.run(slaves: 0, ["mysql": #"{"listen": "127.0.0.1:\#(port)"}"#, "tls": #"{"groups": "X25519:P-256"}"#]) { cluster in
                 for place in ["\(cluster.master.port)", "\(port) -starttls mysql"] {
                     func dial(_ options: String, saying words: String = "") -> String {
                         Processes.shell("printf '\(words)' | timeout 20 openssl s_client -connect 127.0.0.1:\(place) \(options)").output
                     }
                     #expect(dial("").contains("New, TLSv1.3"))
+                    #expect(dial("-groups P-384").contains("alert handshake failure"))
                     for old in ["-tls1", "-tls1_1"] { #expect(dial("\(old) -cipher ALL:@SECLEVEL=0").contains("alert protocol version")) }
                     let weak = "ALL:COMPLEMENTOFALL:!ECDHE+AESGCM:!ECDHE+CHACHA20:@SECLEVEL=0"
                     #expect(dial("-tls1_2 -cipher '\(weak)'").contains("alert handshake failure"))
@@ -121,22 +122,35 @@ extension WholeClusters {
         @Test func `a revoked certificate is refused after a reload, and one that ends soon is told of`() throws {
             try Cluster.run(slaves: 0) { cluster in
                 let (master, root) = (cluster.master, cluster.root)
-                try Self.makeCertificates(in: root, for: ["anna", "bob", "localhost"])
+                try Self.makeCertificates(in: root, for: ["anna", "bob", "carl", "deputy", "localhost"])
                 func isLetIn(_ name: String) -> Bool { (try? Driver(master, Self.certificate(of: name, in: root))) != nil }
                 let files = #""authorities": "\#(root)/ca.pem", "certificate": "\#(root)/localhost.pem", "key": "\#(root)/localhost.key""#
                 try master.reload(["tls": "{\(files)}"])
                 try waitUntil("the log tells of its end") { master.logText.contains("days: renew it") }
                 #expect(try master.status("health").contains("days: renew it"))
                 #expect(try master.connect().rows(".events").contains { $0.contains("the certificate was changed") })
-                #expect(isLetIn("anna") && isLetIn("bob"))
+                let deputy = [
+                    "cd \(root)", "echo basicConstraints=CA:TRUE > deputy.cnf",
+                    "openssl x509 -req -in deputy.csr -CA ca.pem -CAkey ca.key -CAcreateserial -extfile deputy.cnf -out deputy.pem -days 9",
+                    "openssl x509 -req -in carl.csr -CA deputy.pem -CAkey deputy.key -CAcreateserial -days 9 | cat - deputy.pem > carl.pem",
+                ]
+                try #require(Processes.shell(deputy.joined(separator: " && ")).code == 0)
+                let connected = try ["anna", "bob", "carl"].map { try Driver(master, Self.certificate(of: $0, in: root)) }
 
                 try Processes.write("[ca]\ndefault_ca=own\n[own]\ndatabase=index\ndefault_md=sha256\n", to: root + "/ca.cnf")
                 let authority = "openssl ca -config ca.cnf -cert ca.pem -keyfile ca.key"
-                let made = Processes.shell("cd \(root) && touch index && \(authority) -revoke bob.pem && \(authority) -gencrl -crldays 9 -out crl")
+                let revoking = [
+                    "cd \(root)", "touch index", "openssl ca -config ca.cnf -cert deputy.pem -keyfile deputy.key -gencrl -crldays 9 > crl",
+                    "\(authority) -revoke bob.pem", "\(authority) -revoke deputy.pem", "\(authority) -gencrl -crldays 9 >> crl",
+                ]
+                let made = Processes.shell(revoking.joined(separator: " && "))
                 try #require(made.code == 0, "\(made.output)")
                 try master.reload(["tls": #"{\#(files), "revocations": "\#(root)/crl"}"#])
                 try waitUntil("bob is refused") { !isLetIn("bob") }
                 #expect(isLetIn("anna"))
+                #expect(!isLetIn("carl"), "who vouches for him is revoked")
+                for driver in connected.dropFirst() { try waitUntil("who was in is out") { (try? driver.run("SELECT 1")) == nil } }
+                #expect(try connected[0].run("SELECT 1") == ["1"])
             }
         }
 

@@ -47,6 +47,13 @@ extension WholeClusters {
                 try requireFilled(cluster, slave)
                 #expect(cluster.master.logText.contains("kind=logical"))
                 #expect(try server.root("SELECT COUNT(*) FROM d.kept FOR SYSTEM_TIME ALL") == "2", "history, too")
+                // Nobody else is to feed it once its node is gone.
+                if geteuid() == 0 {
+                    let fields = try server.root("SHOW SLAVE STATUS").split(separator: "\t")
+                    #expect(try #require(fields.drop { $0 != "ddbnode_relay" }.dropFirst().first.flatMap { Int($0) }) < 1024)
+                }
+                try slave.stop()
+                #expect(try server.root("SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_IO'") == "0")
             }
         }
 

@@ -167,7 +167,8 @@ import Testing
             "replication.compression", "replication.snapshotAfterTransactions",
             "replication.binlogBytesMax", "replication.binlogKeepMs", "failover.mode", "failover.clientWaitMs", "failover.mayLoseWrites",
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
-            "tls.operators", "tls.version", "tls.ciphers", "log.auditBytesMax", "cluster.secret", "cluster.secretFile", "cluster.formerSecretFile",
+            "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
+            "cluster.formerSecretFile",
         ]
         for key in SettingKey.all {
             let section = String(key.path.prefix { $0 != "." })

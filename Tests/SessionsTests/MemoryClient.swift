@@ -73,7 +73,7 @@ import MySQLProtocol
     func resumeReading() {}
     var host: PeerHost { PeerHost(bytes: [127, 0, 0, 1]) }
     var remoteAddress: String? { nil }
-    var agreement: TransportAgreement? { nil }
+    var transport: (any Transport)? { nil }
     var stuckSinceMs: Int? { nil }
     func closeWhenSent() { leave() }
     func close() { leave() }

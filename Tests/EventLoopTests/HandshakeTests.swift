@@ -1,0 +1,51 @@
+import Dispatch
+import EventLoop
+import TestSupport
+import Testing
+
+@Suite(.serialized)
+struct HandshakeTests {
+    /// Agrees at its first bytes, when it is let; it changes none.
+    private final class Slow: Transport, @unchecked Sendable {
+        let began = DispatchSemaphore(value: 0)
+        let mayEnd = DispatchSemaphore(value: 0)
+        var isReady = false
+        let isNode = false
+        let agreement: TransportAgreement? = nil
+        let commonName: String? = nil
+        let fingerprint: [UInt8]? = nil
+
+        func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+            -> OpenedBytes
+        {
+            if !isReady {
+                began.signal()
+                guard mayEnd.wait(timeout: .now() + 10) == .success else { throw TransportError("nobody let it end") }
+                wire += [9]
+                isReady = true
+            }
+            room.copyMemory(from: bytes)
+            return OpenedBytes(count: bytes.count, isLast: false)
+        }
+
+        func begin(into wire: inout [UInt8]) {}
+        func seal(_ bytes: [UInt8], into wire: inout [UInt8]) { wire += bytes }
+        func end(into wire: inout [UInt8]) {}
+    }
+
+    @Test func `the loop goes on during a handshake, and what comes or is written meanwhile keeps its order`() async throws {
+        let (wire, slow) = (try await Wire.open(), Slow())
+        try await onLoop { _ in wire.channel.awaitSecurity(by: slow, [1]) }
+        #expect(await offThread { slow.began.wait(timeout: .now() + 10) == .success })
+        await wire.send([2])
+        try await onLoop { _ in
+            wire.channel.resumeReading()
+            wire.channel.write([8])
+        }
+        #expect(await wire.recorder.bytes.isEmpty)
+        slow.mayEnd.signal()
+        try await until("both have come") { wire.recorder.bytes == [1, 2] }
+        #expect(await wire.readAll(upTo: 2) == [9, 8])
+        try await wire.close()
+    }
+}
