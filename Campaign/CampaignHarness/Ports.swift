@@ -7,9 +7,9 @@ package enum Ports {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw .ofCall("socket") }
         defer { close(descriptor) }
-        // From below the range that the kernel gives to those who connect, who could take it while its node is down.
+        // From below the range that the kernel gives to those who connect, who could take it while its node is down; and below the cluster tests'.
         for _ in 0..<1000 {
-            let port = UInt16.random(in: 20000...30000)
+            let port = UInt16.random(in: 15100...19800)
             var address = sockaddr_in()
             address.sin_family = sa_family_t(AF_INET)
             address.sin_addr.s_addr = INADDR_LOOPBACK.bigEndian

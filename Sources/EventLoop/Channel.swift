@@ -350,7 +350,8 @@ package final class Channel: Watcher, TurnEndWork {
     package func closeWhenSent() {
         guard isOpen, !closesWhenSent else { return }
         closesWhenSent = true
-        if outboundBytes == 0 { return end(.closedHere) }
+        // No handshake is worked out for a last word.
+        if outboundBytes == 0 || isAnswering && transport?.isReady == false { return end(.closedHere) }
         // Held until then, by whoever or nobody: a channel may not go before it is closed.
         loop.after(milliseconds: Self.lingerMs) { self.close() }
     }

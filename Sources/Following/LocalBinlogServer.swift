@@ -3,6 +3,7 @@ package import ClusterModel
 import Digests
 import Dispatch
 package import EventLoop
+package import MariaDBConnector
 import MySQLProtocol
 package import NodeLogging
 package import NodeStorage
@@ -15,6 +16,8 @@ import Replication
         package let user: String
         package let password: String
     }
+
+    private static let user = "ddbnode_relay"
 
     /// Connections of the database's replica. Others can't log in, and are gone after a second.
     private static let sessionsMax = 8
@@ -59,7 +62,7 @@ import Replication
         self.log = log
         self.journal = journal
         unproven = Doorstep(loop, milliseconds: Self.proofMs)
-        login = Login(user: "ddbnode_relay", password: try Digests.randomHex(16))
+        login = Login(user: Self.user, password: try Digests.randomHex(16))
         if isOutlived {
             for port in Self.privilegedPorts.shuffled() where listener == nil { listener = try? listen(on: port) }
             guard listener == nil else { return }
@@ -107,6 +110,15 @@ import Replication
     fileprivate func ended(_ session: RelaySession) {
         unproven.leave(session)
         sessions[ObjectIdentifier(session)] = nil
+    }
+
+    /// Has a database cease to ask for the journal. One that is somebody else's replica stays as it is.
+    package static func dismissReplica(_ control: ControlConnection, done: @escaping @LoopActor (DatabaseError?) -> Void) {
+        control.query("SHOW SLAVE STATUS") { status in
+            if case .failure(let error) = status { return done(error) }
+            guard (try? status.get())?["Master_User"] == user else { return done(nil) }
+            control.query("STOP SLAVE IO_THREAD") { if case .failure(let error) = $0 { done(error) } else { done(nil) } }
+        }
     }
 
     package func close() {

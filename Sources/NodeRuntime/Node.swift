@@ -292,12 +292,14 @@ import Verifying
         elections.stop()
         activeRole?.stop()
         clients.end()
-        guard settings.database.mode == .external, activeRole is SlaveRole else { return leaveDatabase(killing: hasWaiting) }
+        guard settings.database.mode == .external, activeRole is SlaveRole, database?.endpoint != nil else {
+            return leaveDatabase(killing: hasWaiting)
+        }
         // It lives on, and would take the log from whoever listens next where this node did.
         let timer = loop.after(milliseconds: Self.lastWordMs) { [self] in control.use(nil) }
-        control.query("STOP SLAVE IO_THREAD") { [self] result in
+        LocalBinlogServer.dismissReplica(control) { [self] error in
             loop.cancel(timer)
-            if case .failure(let error) = result { log.warning("the database may go on as a replica: run STOP SLAVE there", ["error": "\(error)"]) }
+            if let error { log.warning("the database may go on as a replica: run STOP SLAVE there", ["error": "\(error)"]) }
             leaveDatabase(killing: false)
         }
     }

@@ -58,6 +58,10 @@ extension ClientSession {
                 let words = "this takes a second login, which the node can't make for \(account.user); use ddbnode console, or ddbnode verify"
                 return done(ReplyError(.adminRefused, words))
             }
+            // A connection keeps the rights that it logged in with.
+            guard service.pool.isCurrent(own) else {
+                return done(ReplyError(.adminRefused, "accounts or the node's role have changed since \(account.user) logged in; connect again"))
+            }
             return own.query(question) { [weak self] result in
                 guard let self, self.isConnected else { return }
                 if case .failure(let error) = result { done(judge(account.user, error)) } else { done(judge(account.user, nil)) }

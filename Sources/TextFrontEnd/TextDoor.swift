@@ -109,6 +109,8 @@ private final class Newcomer: ChannelHandler {
         let client = TextFrontEnd(door, channel)
         channel.handOver(to: client)
         bytes.withUnsafeBytes { client.received($0) }
+        // A link has taken the connection along by now: this one only began like one.
+        channel.closeWhenSent()
     }
 
     func turnAway() {

@@ -126,7 +126,12 @@ extension WholeClusters {
                 try own.refused(1227, "SET sql_log_bin = 0")
                 // Root has it already.
                 if geteuid() != 0 { try node.root("GRANT REPLICATION MASTER ADMIN ON *.* TO '\(user)'@localhost") }
-                #expect(try !Driver(node, user: user).run(".events").isEmpty)
+                let operating = try waitFor("it operates") {
+                    let driver = try Driver(node, user: user)
+                    return (try? driver.run(".events")) == nil ? nil : driver
+                }
+                try node.root("CREATE USER another@localhost")
+                try waitUntil("its rights are in doubt") { (try? operating.run(".events")) == nil }
                 let client = "mariadb --no-defaults -u \(user) -e 'SELECT 1'"
                 #expect(Processes.shell("\(client) -h 127.0.0.1 -P \(port)").output.contains("not for clients"))
                 try node.connect().refused("AUTH", ".auth \(user) p")

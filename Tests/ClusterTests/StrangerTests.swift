@@ -103,6 +103,21 @@ extension WholeClusters {
             }
         }
 
+        @Test func `who only begins like a node gets no place beyond the clients'`() throws {
+            try Cluster.run(slaves: 0, ["limits": #"{"connectionsMax": 16}"#]) { cluster in
+                var held: [Client] = []
+                try waitUntil("all places are taken") {
+                    let client = try cluster.master.connect()
+                    if (try? client.run(".ping").error == nil) ?? false { held.append(client) }
+                    return held.count == 16
+                }
+                let stranger = try cluster.master.connect()
+                #expect(try stranger.run(".link x").error != nil)
+                #expect(throws: ClientError.self) { try stranger.run("SELECT 1") }
+                for client in held { try client.ok(".ping") }
+            }
+        }
+
         @Test func `the slave's database reaches its journal while others hold connections to it`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 let slave = cluster.slave(1)

@@ -14,8 +14,8 @@ DATABASES = ["test", "test_schema"]
 
 
 def free_ports(count):
-    """Below the range that the kernel hands out itself, and others for runs that begin together."""
-    found, port = [], 18000 + os.getpid() % 1000 * 10
+    """Below the range that the kernel hands out itself and those of the other tests, and others for runs that begin together."""
+    found, port = [], 10000 + os.getpid() % 480 * 10
     while len(found) < count:
         port += 1
         with socket.socket() as trial:
