@@ -34,8 +34,8 @@ lint() {
     systemd-analyze security --offline=true --threshold=20 scripts/systemd/ddbnode.service >/dev/null || fail "the service is not confined as it should be"
 }
 
-# Neither an editor nor a debugger looks at what is built here, and it is done sooner without what they need.
-lean=(--disable-index-store -debug-info-format none)
+# No debugger looks at what is built here, and it is done sooner without what one needs.
+lean=(-debug-info-format none)
 
 build() {
     say "== build"
