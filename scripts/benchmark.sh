@@ -83,7 +83,7 @@ read_arguments() {
         esac
     done
     for pattern in "${only[@]}"; do
-        names | grep -qE -- "^$pattern(-|$)" || wrong "no comparison is called $pattern; --list shows them"
+        grep -qE -- "^$pattern(-|$)" <<<"$(names)" || wrong "no comparison is called $pattern; --list shows them"
     done
 }
 

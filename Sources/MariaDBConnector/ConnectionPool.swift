@@ -76,7 +76,7 @@ package final class ConnectionPool {
     }
 
     /// They may have changed by a statement of another loop.
-    func noticeRights() {
+    package func noticeRights() {
         let age = rights.value
         guard age != rightsAge else { return }
         rightsAge = age

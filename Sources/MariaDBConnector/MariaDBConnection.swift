@@ -23,7 +23,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// What its client's login showed.
     var relayed: RelayedAnswer?
     /// Its account's password is to be set before anything else runs.
-    var isExpired = false
+    package internal(set) var isExpired = false
     /// See `ProvenLogin`.
     var isByPasswordAlone = false
     let channel: Channel

@@ -52,13 +52,15 @@ extension ClientSession {
         judging judge: @escaping (String, DatabaseError?) -> ReplyError?
     ) {
         guard let account = local.account else { return done(nil) }
-        if local.isBoundToLogin {
+        // With an expired password every SET is allowed.
+        if local.isBoundToLogin, local.pinned?.isExpired != true {
             guard let own = local.pinned else { return done(.loginLost) }
             guard isOfServer else {
                 let words = "this takes a second login, which the node can't make for \(account.user); use ddbnode console, or ddbnode verify"
                 return done(ReplyError(.adminRefused, words))
             }
             // A connection keeps the rights that it logged in with.
+            service.pool.noticeRights()
             guard service.pool.isCurrent(own) else {
                 return done(ReplyError(.adminRefused, "accounts or the node's role have changed since \(account.user) logged in; connect again"))
             }

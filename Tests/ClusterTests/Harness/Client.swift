@@ -11,6 +11,11 @@ enum ClientError: Error, Equatable {
     case unintelligible(String)
 }
 
+/// What was to succeed did not. Unlike `#require` it fails no test that catches it, as those do that wait for success.
+struct Refused: Error, CustomStringConvertible {
+    let description: String
+}
+
 /// A client as any program could be: a blocking socket, and lines.
 final class Client {
     private let descriptor: Int32
@@ -162,7 +167,7 @@ final class Client {
     /// A request that must succeed.
     @discardableResult func ok(_ request: String, at location: SourceLocation = #_sourceLocation) throws -> Reply {
         let reply = try run(request)
-        try #require(reply.error == nil, "\(request.prefix(300)): \(reply.words)", sourceLocation: location)
+        guard reply.error == nil else { throw Refused(description: "\(location): \(request.prefix(300)): \(reply.words)") }
         return reply
     }
 

@@ -15,7 +15,7 @@ extension ReachedDatabase {
     /// SQL that must succeed.
     @discardableResult func root(_ sql: String, at location: SourceLocation = #_sourceLocation) throws -> String {
         let (code, output) = mariadb(sql)
-        try #require(code == 0, "\(sql): \(output)", sourceLocation: location)
+        guard code == 0 else { throw Refused(description: "\(location): \(sql): \(output)") }
         return output
     }
 
