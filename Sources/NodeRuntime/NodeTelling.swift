@@ -176,6 +176,8 @@ extension Node: ClientHost {
     var facts: NodeFacts {
         var facts = NodeFacts(settings, id: id, uuid: directory.state.uuid, address: address)
         (facts.role, facts.roleWord, facts.roleChanges, facts.epoch) = (role, roleWord, roleChanges, epoch)
+        // A master that steps down answers what waits for it, with these facts, when the election is in its successor's epoch already.
+        if let master = activeRole as? MasterRole { facts.epoch = master.epoch }
         (facts.masterAddress, facts.readsWords, facts.noMasterWords) = (masterAddress, readsWords, noMasterWords)
         (facts.notReady, facts.wasReady, facts.dataRefusal, facts.writeRefusal) = (notReady, wasReady, dataRefusal, writeRefusal)
         (facts.holdsWrites, facts.isStopping, facts.isDatabaseUp) = (holdsWrites, isStopping, database?.endpoint != nil)
