@@ -64,7 +64,7 @@ test_parser() {
     [ -f "$kept" ] || { echo "$target: there is no corpus $kept" >&2; return 1; }
     # An input a line.
     perl -MMIME::Base64 -ne 'BEGIN { $to = shift } open my $file, ">", "$to/kept-$." or die; print $file decode_base64($_)' "$found" "$kept"
-    if ! "$fuzz" "$target" "$found" "${limit[@]}" -timeout=30 -entropic_scale_per_exec_time=1 -rss_limit_mb=2048 -max_len=65536 -print_final_stats=1 \
+    if ! "$fuzz" "$target" "$found" "${limit[@]}" -timeout=10 -entropic_scale_per_exec_time=1 -rss_limit_mb=2048 -max_len=65536 -print_final_stats=1 \
         -artifact_prefix=".build/fuzz/crashes/$target-" >"$log" 2>&1; then
         tail -n 40 "$log" >&2
         echo "$target: FAILED; all of it is in $log" >&2

@@ -115,7 +115,7 @@ class Suites(Drivers):
 
     def sqlalchemy(self, port, servers):
         url = f"mysql+pymysql://{USER}:{PASSWORD}@127.0.0.1:{port}/test"
-        only = ["-k", "InsertBehavior or DateTime or Numeric or Fetch or Returning"] if self.short else []
+        only = ["-k", "InsertBehavior or DateTime or Numeric or JSON or Fetch or Returning"] if self.short else []
         found = self.pytest(["test/dialect/test_suite.py", "-p", "no:logging", "--dburi", url, *only], port, self.source("SQLAlchemy==2.1.*"))
         return {re.sub(r"_mariadb\+\w+?_[\d_]+", "", name): outcome for name, outcome in found.items()}
 
