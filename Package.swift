@@ -39,8 +39,7 @@ let fuzzed: [Target] =
             name: "fuzz",
             dependencies: [
                 "BinlogFormat", "ClusterModel", "Digests", "EventLoop", "Failover", "LineProtocol", "MySQLProtocol", "NodeConfig", "NodeStorage",
-                "Peering",
-                "Replication", "Sessions", "StatementGate", "TLS",
+                "Peering", "HTTPProtocol", "Telemetry", "Replication", "Sessions", "StatementGate", "TLS",
             ],
             path: "Fuzz/Fuzz", swiftSettings: settings)
     ] : []
@@ -71,6 +70,8 @@ let package = Package(
         target("Replication", ["ClusterModel", "BinlogFormat"]),
         target("Failover", ["ClusterModel"], settings: simulated),
         target("Verification", ["ClusterModel"]),
+        target("HTTPProtocol"),
+        target("Telemetry", ["ClusterModel", "LineProtocol", "Failover"]),
 
         // Edge: each wraps one thing of the outside world.
         target("SystemIO"),
@@ -89,7 +90,7 @@ let package = Package(
         target(
             "NodeCore",
             [
-                "SystemIO",
+                "SystemIO", "Telemetry",
                 "ClusterModel", "LineProtocol", "Replication", "Failover", "NodeConfig", "TLS", "EventLoop", "Digests", "MariaDBConnector",
                 "MariaDBServer",
                 "CSystem", "StatementGate", "NodeLogging", "NodeStorage",
@@ -97,7 +98,8 @@ let package = Package(
         target(
             "Peering",
             [
-                "SystemIO", "ClusterModel", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests", "NodeLogging", "NodeStorage",
+                "SystemIO", "Telemetry", "ClusterModel", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests", "NodeLogging",
+                "NodeStorage",
                 "NodeCore",
             ]),
         target(
@@ -110,28 +112,28 @@ let package = Package(
         target(
             "Snapshots",
             [
-                "SystemIO",
+                "SystemIO", "Telemetry",
                 "ClusterModel", "LineProtocol", "Verification", "Replication", "NodeConfig", "EventLoop", "Digests", "MariaDBConnector",
                 "MariaDBServer", "NodeLogging", "NodeStorage", "NodeCore", "Peering",
             ]),
         target(
             "Following",
             [
-                "SystemIO",
+                "SystemIO", "Telemetry",
                 "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "StatementGate", "NodeConfig",
                 "EventLoop", "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Verifying",
             ]),
         target(
             "Leading",
             [
-                "SystemIO",
+                "SystemIO", "Telemetry",
                 "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests",
                 "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Following", deque,
             ]),
         target(
             "Sessions",
             [
-                "SystemIO",
+                "SystemIO", "Telemetry",
                 "ClusterModel", "BinlogFormat", "MySQLProtocol", "CSystem", "LineProtocol", "StatementGate", "Failover", "Verification", "NodeConfig",
                 "TLS", "EventLoop", "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Verifying", deque,
             ]),
@@ -148,9 +150,21 @@ let package = Package(
                 "NodeLogging", "NodeCore", "StatementGate", "Sessions", deque,
             ]),
         target(
+            "Observing",
+            [
+                "ClusterModel", "Failover", "Replication", "Telemetry", "NodeConfig", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeLogging",
+                "NodeStorage", "NodeCore", "Peering", "Sessions",
+            ]),
+        .target(
+            name: "HTTPFrontEnd",
+            dependencies: [
+                "SystemIO", "ClusterModel", "LineProtocol", "MySQLProtocol", "HTTPProtocol", "Telemetry", "NodeConfig", "EventLoop", "TLS",
+                "MariaDBConnector", "Sessions", "Observing",
+            ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")], swiftSettings: settings),
+        target(
             "NodeRuntime",
             [
-                "SystemIO",
+                "SystemIO", "Telemetry", "Observing", "HTTPFrontEnd",
                 "ClusterModel", "LineProtocol", "StatementGate", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig",
                 "EventLoop", "Verification", "NodeStorage", "NodeLogging", "NodeCore", "Peering", "Verifying", "Snapshots", "Following", "Leading",
                 "Sessions", "TextFrontEnd", "MySQLFrontEnd",
@@ -209,6 +223,8 @@ let package = Package(
         tests("ReplicationTests", ["Replication", "BinlogFormat", "ClusterModel"]),
         tests("FailoverTests", ["Failover", "Simulation", "ClusterModel"]),
         tests("LineProtocolTests", ["LineProtocol", "ClusterModel"]),
+        tests("HTTPProtocolTests", ["HTTPProtocol"]),
+        tests("TelemetryTests", ["Telemetry", "ClusterModel", "Failover"]),
         tests("NodeConfigTests", ["NodeConfig", "ClusterModel"]),
         tests("MariaDBServerTests", ["MariaDBServer", "ClusterModel", "NodeConfig"]),
         tests("LoadGeneratorTests", ["LoadGeneratorCore"]),

@@ -10,7 +10,7 @@ usage: scripts/cluster.sh <command>
   up                start the nodes that do not run, and wait until they are ready
   down              stop them; their data stays
   status            what each node says of itself
-  address <node>    where it listens, as host:port; for drivers and the mariadb client that is 100 ports above
+  address <node>    where it listens, as host:port; for drivers and the mariadb client that is 100 ports above, for browsers 200
   logs [node]       the nodes' logs, or one node's; -f after it follows
   console [node]    a console on the master, or on that node
   kill <node> [db]  kill -9 that node's ddbnode, or its mariadbd

@@ -7,7 +7,7 @@ usage() {
     cat <<TEXT
 usage: scripts/fuzz.sh [target ...] [--seconds N] [--runs N] [--jobs N] [--keep] [--build]
 
-  target       requests, sql, packets, console (clients), replies, binlog (the database), frames, peers, forwarded, tls (nodes),
+  target       requests, sql, packets, http, console (clients), replies, binlog (the database), frames, peers, forwarded, tls (nodes),
                config, state (files); without one: all of them
   --seconds N  how long for each (60)
   --runs N     how many inputs for each, instead

@@ -55,6 +55,7 @@ cat <<TEXT
 
 The cluster runs; its master is $master now. Try next:
   mariadb -h 127.0.0.1 -P $((${master#*:} + 100))             SQL with the client, and in the same way with any driver, on any node
+  http://127.0.0.1:$((${master#*:} + 200))/                      the dashboard, in a browser; every node has it, and /metrics
   scripts/cluster.sh console                  SQL at a prompt of its own (or: nc ${master/:/ })
   scripts/cluster.sh kill master; scripts/cluster.sh status; scripts/cluster.sh up
   scripts/cluster.sh down                     stops it; scripts/cluster.sh destroy deletes its data, too

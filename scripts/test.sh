@@ -15,6 +15,7 @@ usage: scripts/test.sh [tier ...]
   suite     scripts/suite.sh, short: some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers   scripts/compatibility.sh, short: some tests of Python's frameworks and of MariaDB's client library, through nodes and straight at a server
   capture   scripts/capture.sh: nothing can be read in the traffic of a busy cluster; needs root
+  watching  scripts/monitoring.sh, short: Prometheus, a browser and HAProxy through a slave's lag and a failover
   fuzz      scripts/fuzz.sh, a minute each: the parsers of what comes from outside
   benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
 
@@ -22,7 +23,7 @@ Without a tier: all of them, two at a time. --help: this text.
 TEXT
 }
 
-pure='ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|LineProtocolTests|ReplicationTests|FailoverTests|VerificationTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests'
+pure='ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|LineProtocolTests|ReplicationTests|FailoverTests|VerificationTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
 database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|NodeStorageTests|PeeringTests|SnapshotsTests|FollowingTests|LeadingTests|SessionsTests|NodeRuntimeTests'
 
 lint() {
@@ -91,12 +92,17 @@ capture() {
     DDBNODE=$root/.build/debug/ddbnode scripts/capture.sh
 }
 
+watching() {
+    say "== watching"
+    DDBNODE=$root/.build/debug/ddbnode scripts/monitoring.sh metrics faults haproxy --minutes 0 --fault lag --fault failover --kills 1
+}
+
 part() {
     case $1 in
         cluster-1) cluster "$1" '^ClusterTests\.WholeClusters/[A-Q]' ;;
         cluster-2) cluster "$1" '^ClusterTests\.(WholeClusters/[^A-Q]|(?!WholeClusters))' ;;
         pure | database) run "$1" "^(${!1})\\." ;;
-        fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc))) ;;
+        fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc) + 1)) ;;
         *) "$1" ;;
     esac
 }
@@ -143,7 +149,7 @@ in_memory() {
 }
 
 cd "$root"
-all='lint pure database cluster faults suite drivers capture fuzz benchmark'
+all='lint pure database cluster faults suite drivers capture watching fuzz benchmark'
 tiers=${*:-$all}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
 if wants --help || wants -h; then usage; exit 0; fi
@@ -152,7 +158,7 @@ for tier in $tiers; do [[ " $all " == *" $tier "* ]] || { usage >&2; exit 2; }; 
 parts=()
 for name in cluster-1 cluster-2 database drivers faults pure suite benchmark capture; do ! wants "${name%-*}" || parts+=("$name"); done
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
-packages+=(tmux systemd procps)
+packages+=(tmux systemd procps curl)
 # Before any server runs: these bring MariaDB's service, which is not to be set up beside them.
 if wants suite || wants drivers; then packages+=(mariadb-test mariadb-test-data); fi
 install_packages
@@ -162,7 +168,7 @@ declare -A running=()
 passed=() failed=() databases=$(mktemp -d)
 trap 'end_children $$; rm -rf "$databases"' EXIT
 if wants lint; then lint; passed+=(lint); fi
-[ ${#parts[@]} -eq 0 ] || build
+if [ ${#parts[@]} -gt 0 ] || wants watching; then build; fi
 # In the time that the others leave; what goes wrong is told when it is its turn.
 if wants fuzz; then chrt --idle 0 scripts/fuzz.sh --build >/dev/null 2>&1 & fi
 # They wait for timeouts much of the time.
@@ -172,6 +178,7 @@ for name in "${parts[@]}"; do
 done
 leave_running 0
 wait
-if wants fuzz; then begin fuzz; leave_running 0; fi
+# Each by itself: the one measures times, the other takes all there is.
+for name in watching fuzz; do if wants $name; then begin $name; leave_running 0; fi; done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
 say "== passed: ${passed[*]}"

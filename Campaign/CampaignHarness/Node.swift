@@ -34,7 +34,7 @@ package final class Node {
     package func writeConfiguration(id: Int?, master: NodeAddress?, electionTimeoutMs: Int?) throws(Failure) {
         var members = [
             master == nil ? #""role": "master""# : #""role": "slave""#, #""listen": "\#(address)""#, #""data": "\#(data)""#,
-            #""mysql": {"listen": "off", "socket": "\#(driverSocket)"}"#,
+            #""mysql": {"listen": "off", "socket": "\#(driverSocket)"}"#, #""http": {"listen": "off"}"#,
             #""cluster": {"name": "campaign", "secret": "the nodes of a campaign"}"#,
             // Small, and quick to notice: a campaign has many starts and much that breaks.
             #""database": {"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "innodb_lock_wait_timeout": "5"}}"#,

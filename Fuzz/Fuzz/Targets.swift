@@ -3,6 +3,7 @@ import ClusterModel
 import Digests
 import EventLoop
 import Failover
+import HTTPProtocol
 import LineProtocol
 import MySQLProtocol
 import NodeConfig
@@ -12,13 +13,14 @@ import Replication
 import Sessions
 import StatementGate
 import TLS
+import Telemetry
 
 /// Every parser that reads bytes from outside, by name.
 ///
 /// Each must end, and crash at nothing. Those that take bytes as they come must also find the same however those are cut.
 let targets: [String: @Sendable (UnsafeRawBufferPointer) -> Void] = [
     "requests": requests, "sql": sql, "packets": packets, "replies": replies, "frames": frames, "peers": peers, "forwarded": forwarded,
-    "binlog": binlog, "config": config, "state": state, "tls": tls, "console": console,
+    "binlog": binlog, "config": config, "state": state, "tls": tls, "console": console, "http": http,
 ]
 
 /// Calls `body` with the input in pieces, as its first byte says; the rest in one piece where that is 0.
@@ -61,6 +63,24 @@ private func sql(_ input: UnsafeRawBufferPointer) {
     var mode = LexicalMode.standard
     (mode.ansiQuotes, mode.noBackslashEscapes, mode.oracle) = (first & 1 != 0, first & 2 != 0, first & 4 != 0)
     _ = classify(whole(input), mode: mode, prepared: PreparedStatements())
+    _ = DigestText.of(Array(whole(input)), mode: mode, classes: [])
+}
+
+private func http(_ input: UnsafeRawBufferPointer) {
+    func read(_ feed: ((UnsafeRawBufferPointer) -> Void) -> Void) -> ([HTTPRequest], HTTPProblem?) {
+        var (reader, found, problem) = (HTTPReader(), [HTTPRequest](), HTTPProblem?.none)
+        feed { piece in
+            reader.append(piece)
+            do throws(HTTPProblem) { while problem == nil, let next = try reader.next() { found.append(next) } } catch { problem = error }
+        }
+        return (found, problem)
+    }
+    let pieces = read { body in inPieces(input, body) }
+    precondition(pieces == read { $0(whole(input)) }, "requests depend on how their bytes are cut")
+    for request in pieces.0 {
+        _ = (request.credentials, request.isOfOtherSite, request.namesAddress, request.query["lag"].map { LagLimit($0) })
+        if !request.body.isEmpty { _ = FlatJSON.members(of: request.body) }
+    }
 }
 
 /// A driver's: the login, then commands.
@@ -131,7 +151,8 @@ private func peers(_ input: UnsafeRawBufferPointer) {
     let text = String(decoding: input, as: UTF8.self)
     _ = Membership.parse(text)
     let fields = text.split(separator: "\t", omittingEmptySubsequences: false).map { $0 == "-" ? nil : String($0) }
-    _ = (ElectionAsk(fields), VoteReply(fields), PeerStanding(fields), SessionKill(fields), VerifyScope(text))
+    _ = (ElectionAsk(fields), VoteReply(fields), PeerStanding(fields), SessionKill(fields), VerifyScope(text), Inquiry(fields))
+    _ = NodeReport(rows: [fields, fields, fields, fields])
 }
 
 private func forwarded(_ input: UnsafeRawBufferPointer) { _ = ClientRequest(packed: [0] + input) }

@@ -33,7 +33,7 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         return getsockname(descriptor, &family, &size) == 0 && Int32(family.sa_family) == AF_UNIX
     }
 
-    /// The other end's address in digits, nil where it is on this machine, or not known.
+    /// The other end's address in digits, nil where it is on this machine; 0.0.0.0 where it is gone.
     package static func remoteAddress(of descriptor: Int32) -> String? {
         var storage = sockaddr_storage()
         var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
@@ -45,7 +45,8 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
                     && getnameinfo(address, size, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0
             }
         }
-        guard isKnown else { return nil }
+        // Who has reset its connection has no address any more, and must not pass for somebody on this machine.
+        guard isKnown else { return Int32(storage.ss_family) == AF_UNIX ? nil : "0.0.0.0" }
         // What names an interface belongs to this machine alone.
         let digits = String(decoding: text.prefix { $0 != 0 && $0 != 0x25 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
         let address = digits.hasPrefix("::ffff:") ? String(digits.dropFirst(7)) : digits

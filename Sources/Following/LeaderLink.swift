@@ -65,6 +65,7 @@ import SystemIO
     private(set) var lastHeartbeatMs = 0
     /// The last heartbeat came over the link that stands now.
     private(set) var isHeard = false
+    package var hearsMaster: Bool { isHeard && EventLoop.nowMs() - lastHeartbeatMs <= context.settings.failover.electionTimeoutMs }
     /// Over the current link.
     package private(set) var receivedBytes = 0
 

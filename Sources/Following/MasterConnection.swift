@@ -8,6 +8,7 @@ package import NodeCore
 import NodeLogging
 package import NodeStorage
 package import Replication
+import Telemetry
 
 /// A slave's end of the link to its master: receives into the journal what comes.
 @LoopActor package final class MasterConnection: Follower {
@@ -115,13 +116,16 @@ package import Replication
                 guard let self, current != nil, self.link.channel === current else { return }
                 switch result {
                 case .success(let cut):
-                    self.context.log.warning(
-                        "what this node's log had beyond the cluster's is cut off",
+                    self.context.measures.takenBack += Int(cut.transactions)
+                    let count = "\(cut.transactions) transaction\(cut.transactions == 1 ? "" : "s")"
+                    self.context.log.record(
+                        Incident.takenBack,
                         [
                             "transactions": "\(cut.transactions)", "after": "\(position)", "first": cut.first.map { "\($0)" } ?? "-",
                             "last": cut.last.map { "\($0)" } ?? "-", "saved": cut.savedTo ?? "-", "epoch": "\(epoch)",
                             "reason": "epoch \(epoch) of node \(leader) began without it",
-                        ])
+                            "summary": "\(count) taken back on node \(self.context.id), kept in \(cut.savedTo ?? "no file")",
+                        ], as: .warning)
                     self.matched()
                 case .failure(let problem):
                     guard case .notHeld = problem else { return self.journalFailed(problem) }
@@ -135,7 +139,10 @@ package import Replication
 
     private func matched() {
         link.matched(isSound: journalTrouble == nil)
-        context.log.record("receiving from the master", ["master": "\(link.address?.description ?? "-")", "after": "\(journal.written)"])
+        // With a full disk it gets here five times a second.
+        if journalTrouble == nil {
+            context.log.record("receiving from the master", ["master": "\(link.address?.description ?? "-")", "after": "\(journal.written)"])
+        }
         slave.replica.startDatabaseIfSettled()
         link.tell()
         link.takeFrames()

@@ -10,6 +10,7 @@ import NodeLogging
 package import NodeStorage
 package import Replication
 package import Snapshots
+import Telemetry
 
 /// What a node does that follows a master, or looks for one: receives the master's events into its journal, and has its database apply them from there.
 @LoopActor package final class SlaveRole: FollowingRole {
@@ -32,6 +33,7 @@ package import Snapshots
     }
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var freshness = Freshness()
+    private var backlog = Backlog()
     package let writeRefusal: ReplyError? = nil
     package var link: LeaderLink { master.link }
     package var journal: Journal { replica.journal }
@@ -63,6 +65,7 @@ package import Snapshots
             self?.master.journalBecameDurable()
             self?.replica.becameDurable()
         }
+        journal.synced = { [context] in context.measures.syncs.add(microseconds: Int($0 / 1000)) }
         journal.drained = { [weak self] in self?.master.journalMoved() }
         journal.failed = { [weak self] in self?.master.journalFailed($0) }
         if let master { link.follow(master) }
@@ -174,6 +177,7 @@ package import Snapshots
         host.snapshots.tick()
         link.tell()
         checkCaughtUp()
+        backlog.look(at: journal.index, applied: context.applied.value)
         replica.purge()
         if case .receiving = link.state, replica.isReconciled { snapshot.isFollowing() }
         if isDatabaseUp { binlog.tick() }
@@ -188,6 +192,27 @@ package import Snapshots
 
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { master.ask(done) }
     package var stalenessMs: Int? { freshness.stalenessMs(nowMs: EventLoop.nowMs()) }
+
+    /// The master counts from when this slave connected, so what it tells may be too little. Nil: it has not caught up since its start.
+    package func lagMs(told: Int?) -> Int? {
+        guard context.applied.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
+        return stalenessMs.map { max(told ?? 0, $0 - Self.tickMs) }
+    }
+
+    /// Why it can't be elected though it follows.
+    package var shortLogWords: String? { shortLog.health }
+
+    /// How much of what its master told of last it has not applied, estimated; nil: not known.
+    package func lagBytes() -> Int? {
+        var now = backlog
+        now.look(at: journal.index, applied: context.applied.value)
+        return link.lastHeartbeat.flatMap { now.bytes(from: context.applied.value, to: $0.position) }
+    }
+
+    /// Commits wait for a quorum that this node's journal counts for.
+    package var isSynchronous: Bool {
+        link.state == .receiving && replica.commitment != .all && context.membership.configuration.holders.contains(context.id)
+    }
 
     package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
         done(.failure(ReplyError(.notMaster, "only the master removes nodes; it is at \(host.masterWords)")))

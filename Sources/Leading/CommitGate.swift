@@ -1,4 +1,5 @@
 package import ClusterModel
+import DequeModule
 package import EventLoop
 package import Failover
 import LineProtocol
@@ -7,6 +8,7 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import Replication
+import Telemetry
 
 /// Holds the master's commits back until enough nodes have them on disk: counts the slaves' acknowledgements, and has the database wait for the count.
 ///
@@ -37,9 +39,13 @@ import Replication
     private var isClosed = false
     /// When the slaves became too few, by the loop's clock; nil while they are enough.
     private var lostSinceMs: Int?
+    private var isLossTold = false
     /// The watermark must be here before clients are served: what the database held at its start.
     private var tail: Position?
     private var whenSafe: (@LoopActor (String?) -> Void)?
+    /// What this node's disk has and too few others, and since when in nanoseconds.
+    private var waiting: Deque<(position: Position, sinceNs: UInt64)> = []
+    private static let waitingMax = 1024
     /// More is committed.
     package var moved: (@LoopActor () -> Void)?
 
@@ -200,8 +206,7 @@ import Replication
         context.applied.limit = nil
         // First let go what waits, then wait no more: switched off, the database would commit what nobody counted.
         fanout.letCommitsGo()
-        state = .open
-        lostSinceMs = nil
+        (state, lostSinceMs, isLossTold, waiting) = (.open, nil, false, [])
         // Slaves wait for nobody either, and hear of it at once when that changes again.
         moved?()
         guard isDatabaseUp else { return }
@@ -211,7 +216,10 @@ import Replication
     // MARK: Counting
 
     /// The node's own disk has the log up to there.
-    package func written(_ position: Position) { if tracker.ownIsDurable(to: position) { watermarkMoved() } }
+    package func written(_ position: Position) {
+        if isWanted, ownDurable < position, waiting.count < Self.waitingMax { waiting.append((position, EventLoop.now())) }
+        if tracker.ownIsDurable(to: position) { watermarkMoved() }
+    }
 
     package func acked(by node: NodeID, to position: Position) { if tracker.acked(by: node, to: position) { watermarkMoved() } }
 
@@ -222,6 +230,9 @@ import Replication
         guard isWanted else { return }
         fanout.release(upTo: tracker.watermark)
         if isDatabaseUp { context.applied.limit = tracker.watermark }
+        while let first = waiting.first, first.position <= tracker.watermark {
+            context.measures.commitWaits.add(microseconds: Int((EventLoop.now() - waiting.removeFirst().sinceNs) / 1000))
+        }
         checkSafe()
         moved?()
     }
@@ -239,14 +250,16 @@ import Replication
     /// `reachable`: the slaves that are connected and receive.
     package func look(reachable: Set<NodeID>) {
         guard isWanted, tracker.isLost(reachable: reachable) else {
-            if lostSinceMs != nil, isQuorumLost { context.log.record("enough nodes are within reach again", ["nodes": "\(copies)"]) }
-            lostSinceMs = nil
+            if let since = lostSinceMs, isQuorumLost {
+                context.log.record(
+                    "enough nodes are within reach again", ["nodes": "\(copies)", "without_writes_ms": "\(EventLoop.nowMs() - since)"])
+            }
+            (lostSinceMs, isLossTold) = (nil, false)
             return
         }
-        let since = lostSinceMs ?? EventLoop.nowMs()
-        let before = isQuorumLost
-        lostSinceMs = since
-        if !before, isQuorumLost {
+        lostSinceMs = lostSinceMs ?? EventLoop.nowMs()
+        if !isLossTold, isQuorumLost {
+            isLossTold = true
             context.log.record(
                 "too few nodes are within reach: writes are refused", ["needed": "\(copies)", "reachable": "\(reachable.count + 1)"], as: .error)
         }

@@ -51,7 +51,8 @@ extension MasterRole {
         if let words = gate.waitingWords { return words }
         let all = nodes().filter { $0.role == .slave }
         if gate.isQuorumLost { return "This master refuses writes: they must be on \(gate.copies) nodes, and too few are within reach." }
-        let broken = all.filter { !["streaming", "catching-up", "joining"].contains($0.state) }
+        // One that is joining has not said how it is: with a full disk it joins again and again.
+        let broken = all.filter { !["streaming", "catching-up"].contains($0.state) }
         if all.isEmpty { return "This master serves alone: no slave has joined yet, so nothing protects its data." }
         if let witness = nodes().first(where: { $0.role == .witness && $0.state == "away" }) {
             return "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: a slave that goes now is waited for."

@@ -40,6 +40,13 @@ package struct CommandHelp: Equatable, Sendable {
             ".promote [force]", "makes this node master when the master is gone; unless forced, only where no acknowledged write can be lost by it"),
         CommandHelp(".rebuild", "replaces this slave's database by a copy of another node's; answers when it has begun, .status tells how far it is"),
         CommandHelp(".shutdown", "stops this node, as SIGTERM does: running statements end first"),
+        CommandHelp(".restart", "stops this node in the same way, and starts it again with the program and configuration that are there now"),
+        CommandHelp(".reload", "reads the configuration again, as SIGHUP does, and tells what came of it"),
+        CommandHelp(".pause", "pauses automatic failover on all nodes, until .resume"),
+        CommandHelp(".resume", "lets the nodes fail over by themselves again"),
+        CommandHelp(".digests", "tells which kinds of statements took most time, on all nodes: count, errors, rows, percentiles"),
+        CommandHelp(".sessions", "lists the clients of all nodes: who, from where, what they run, since when, what they wait for"),
+        CommandHelp(".kill <session> [query]", "ends a session on any node, by its number in .sessions; with query, only what it runs"),
         CommandHelp(
             ".events", "tells the last hundred things on record: operators' commands, failed logins, changes of master, members and settings"),
         CommandHelp(".whoami", "tells who you are to this node, by what, and whether you may operate it"),

@@ -33,6 +33,13 @@ enum DotLine: Equatable {
         case ".rebuild": words.only(.rebuild)
         case ".switchover": switchover(&words)
         case ".shutdown": words.only(.shutdown)
+        case ".restart": words.only(.restart)
+        case ".reload": words.only(.reload)
+        case ".pause": words.only(.pause(true))
+        case ".resume": words.only(.pause(false))
+        case ".digests": words.only(.digests)
+        case ".sessions": words.only(.sessions)
+        case ".kill": kill(&words)
         case ".events": words.only(.events)
         case ".whoami": words.only(.whoami)
         case ".id": words.next().flatMap { TransactionID($0) }.flatMap { words.only(.id($0)) }
@@ -58,6 +65,12 @@ enum DotLine: Equatable {
     private static func promote(_ words: inout Words) -> DotLine? {
         guard let word = words.next() else { return .command(.promote(force: false)) }
         return word == "force" ? words.only(.promote(force: true)) : nil
+    }
+
+    private static func kill(_ words: inout Words) -> DotLine? {
+        guard let text = words.next(), text.isDecimal, let number = UInt32(text) else { return nil }
+        guard let word = words.next() else { return .command(.kill(number, isQuery: false)) }
+        return word == "query" ? words.only(.kill(number, isQuery: true)) : nil
     }
 
     private static func switchover(_ words: inout Words) -> DotLine? {

@@ -35,6 +35,18 @@ package enum Command: Equatable, Sendable {
     case switchover(NodeID?)
     /// Stops this node.
     case shutdown
+    /// Stops this node, and starts it again.
+    case restart
+    /// Reads the configuration again.
+    case reload
+    /// Automatic failover rests, or goes on.
+    case pause(Bool)
+    /// What statements took, on all nodes.
+    case digests
+    /// Who is connected, on all nodes.
+    case sessions
+    /// Ends a session on any node, or what it runs.
+    case kill(UInt32, isQuery: Bool)
     /// What is on record.
     case events
     /// Who this client is to the node.

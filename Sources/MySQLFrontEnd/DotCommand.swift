@@ -25,9 +25,7 @@ enum DotCommand {
         switch command {
         case .auth, .format, .link, .peer, .forwarded: true
         case .ping, .role, .status, .nodes, .wait, .reset, .verify, .consistency, .maxStaleness, .remove, .rebuild, .promote, .switchover, .shutdown,
-            .events, .whoami, .id,
-            .outcome,
-            .help, .quit:
+            .restart, .reload, .pause, .digests, .sessions, .kill, .events, .whoami, .id, .outcome, .help, .quit:
             false
         }
     }

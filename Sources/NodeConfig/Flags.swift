@@ -8,6 +8,8 @@ package struct Flags: Sendable, Equatable {
     package var listen: String?
     /// `--mysql-listen`
     package var mysqlListen: String?
+    /// `--http-listen`
+    package var httpListen: String?
     /// `--data`
     package var data: String?
     /// `--id`

@@ -13,6 +13,7 @@ package struct NodeSettings: Sendable, Equatable {
     /// What others are told to connect to; nil: `listen`. Never nil when `listen` names every interface.
     package var advertise: NodeAddress?
     package var mysql = MySQLSettings()
+    package var http = HTTPSettings()
     /// The master to follow; given for a slave and a witness, nil for a master.
     package var master: NodeAddress?
     /// The node's folder; nil: `./ddbnode-data/node-<port>`.
@@ -33,6 +34,7 @@ package struct NodeSettings: Sendable, Equatable {
     package var verify = VerifySettings()
     package var shutdown = ShutdownSettings()
     package var log = LogSettings()
+    package var events = EventSettings()
     /// What is allowed but should be known: sentences for the log, in the form of `Problem.description`.
     package var warnings: [String] = []
 
@@ -57,7 +59,7 @@ package struct NodeSettings: Sendable, Equatable {
 
 /// Where clients connect that speak MariaDB's own protocol.
 package struct MySQLSettings: Sendable, Equatable {
-    package var listen = MySQLListening.automatic
+    package var listen = Listening.automatic
     /// A Unix socket besides.
     package var socket: String?
     /// What clients are told to connect to; nil: the first address of `listen`.
@@ -69,8 +71,22 @@ package struct MySQLSettings: Sendable, Equatable {
     package static let portOffset: UInt16 = 100
 }
 
-package enum MySQLListening: Sendable, Equatable {
-    /// On loopback, at the node's port and `MySQLSettings.portOffset`.
+/// Where load balancers, Prometheus and browsers connect.
+package struct HTTPSettings: Sendable, Equatable {
+    package var listen = Listening.automatic
+
+    package static let portOffset: UInt16 = 200
+}
+
+/// What is run for each thing that is put on record.
+package struct EventSettings: Sendable, Equatable {
+    /// A program and its arguments; empty: nothing.
+    package var command: [String] = []
+    package var timeoutMs = 10_000
+}
+
+package enum Listening: Sendable, Equatable {
+    /// On loopback, at the node's port and the protocol's `portOffset`.
     case automatic
     case off
     case addresses([NodeAddress])
@@ -304,6 +320,8 @@ package struct LogSettings: Sendable, Equatable {
     package var format = LogFormat.text
     /// What is kept of the audit log, in bytes.
     package var auditBytesMax = 64 << 20
+    /// A statement that takes so long is in the slow log; 0: none is.
+    package var slowMs = 1000
 }
 
 /// From the most talkative to the least.

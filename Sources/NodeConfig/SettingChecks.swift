@@ -1,4 +1,4 @@
-import ClusterModel
+package import ClusterModel
 
 /// What must hold between settings that are right each by itself.
 ///
@@ -196,5 +196,5 @@ extension SettingsDraft {
 
 extension NodeAddress {
     /// True for the addresses that stand for every interface of a machine.
-    fileprivate var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
+    package var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
 }

@@ -22,7 +22,7 @@ extension SettingKey {
             "advertise", \.advertise, address.orNone(), fallback: "what `listen` says",
             "What others are told to connect to; must be given when `listen` is 0.0.0.0 or [::]."),
         SettingKey(
-            "mysql.listen", \.mysql.listen, .mysqlListening, flag: FlagName("--mysql-listen", \.mysqlListen),
+            "mysql.listen", \.mysql.listen, .listening, flag: FlagName("--mysql-listen", \.mysqlListen),
             fallback: "127.0.0.1, at the node's port + 100",
             "Where drivers and the `mariadb` client connect: an address, or a list of them; beyond this machine only with `authentication` `accounts`."
         ),
@@ -34,6 +34,9 @@ extension SettingKey {
         SettingKey(
             "mysql.multiStatements", \.mysql.multiStatements, .flag, reloadable: true,
             "Whether a driver that asks for it may send several statements in one request."),
+        SettingKey(
+            "http.listen", \.http.listen, .listening, flag: FlagName("--http-listen", \.httpListen), fallback: "127.0.0.1, at the node's port + 200",
+            "Where load balancers, Prometheus and browsers connect: probes, metrics, the dashboard."),
         SettingKey(
             "master", \.master, address.orNone(), flag: FlagName("--master", \.master),
             "The master to follow: for a slave or a witness, and only for those."),
@@ -59,7 +62,7 @@ extension SettingKey {
         ),
         SettingKey(
             "tls.clients", \.tls.clients, .choice, reloadable: true,
-            "`prefer`: clients may ask for TLS, at both ports. `require`: who comes without is refused, except by a Unix socket. `off`: nobody gets it."
+            "`prefer`: clients may ask for TLS, at every port. `require`: who comes without is refused, except by a Unix socket. `off`: nobody gets it."
         ),
         SettingKey(
             "tls.certificate", \.tls.certificate, ValueForm.path.orNone(), reloadable: true,
@@ -76,7 +79,7 @@ extension SettingKey {
             "Lists of the certificates that were taken back, one of each authority up to the root, a PEM file."),
         SettingKey(
             "tls.operators", \.tls.operators, .names, reloadable: true,
-            "Who shows a certificate with one of these names (CN) is an operator on the text port, and needs no account."),
+            "Who shows a certificate with one of these names (CN) is an operator on the text and HTTP ports, and needs no account."),
         SettingKey("tls.version", \.tls.version, .choice, reloadable: true, "The oldest that clients may use."),
         SettingKey(
             "tls.ciphers", \.tls.ciphers, ValueForm.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).orNone(),
@@ -234,6 +237,13 @@ extension SettingKey {
         SettingKey(
             "log.auditBytesMax", \.log.auditBytesMax, .whole(65_536...1 << 40), reloadable: true,
             "What is kept of `audit.log` in `data`: the older half goes when it is reached."),
+        SettingKey(
+            "log.slowMs", \.log.slowMs, .whole(0...dayMs), reloadable: true,
+            "A statement that takes so long is written to `slow.log` in `data`, without its values; 0: none is."),
+        SettingKey(
+            "events.command", \.events.command, .command, reloadable: true,
+            "Run for each event of this node, one after another, with the event as JSON on its standard input."),
+        SettingKey("events.timeoutMs", \.events.timeoutMs, .whole(100...600_000), reloadable: true, "That command is killed after this."),
     ]
 
     private static func isClusterName(_ text: String) -> Bool {

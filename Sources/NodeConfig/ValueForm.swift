@@ -148,10 +148,10 @@ extension ValueForm<NodeAddress> {
     }
 }
 
-extension ValueForm<MySQLListening> {
+extension ValueForm<Listening> {
     private static var addressesMax: Int { 16 }
 
-    static var mysqlListening: Self {
+    static var listening: Self {
         Self(
             "host:port, a list of up to \(addressesMax) of them, or \"off\"",
             read: { content in
@@ -180,6 +180,26 @@ extension ValueForm<MySQLListening> {
 
 extension ValueForm<[String]> {
     private static var namesMax: Int { 100 }
+
+    /// Never shown: a webhook's address is a secret, too.
+    static var command: Self {
+        Self(
+            "a line for /bin/sh, or a list of a program and its arguments",
+            read: { content in
+                let parts: [JSONValue.Content]
+                switch content {
+                case .string: parts = [.string("/bin/sh"), .string("-c"), content]
+                case .array(let values) where values.count <= namesMax: parts = values.map(\.content)
+                default: return nil
+                }
+                let words = parts.compactMap { part -> String? in
+                    guard case .string(let text) = part, text.utf8.count <= 4096, !text.utf8.contains(0) else { return nil }
+                    return text
+                }
+                return words.count == parts.count ? words : nil
+            },
+            write: { $0.isEmpty ? nil : "(hidden)" })
+    }
 
     static var names: Self {
         Self(

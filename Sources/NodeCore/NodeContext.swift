@@ -8,6 +8,7 @@ package import NodeLogging
 package import NodeStorage
 package import Replication
 package import TLS
+package import Telemetry
 
 /// What every part of a node is given: its loop, log, settings and folder, who it is and with whom, and how far its database is.
 @LoopActor package final class NodeContext {
@@ -28,6 +29,7 @@ package import TLS
     /// Nil on a witness, and before the node has a role.
     package var database: NodeDatabase?
     package var isStopping = false
+    package var measures = Measures()
     /// What clients are shown, as PEM; nil until it was loaded.
     private var certificates: [UInt8]?
     private var certificateWarning: String?
@@ -129,7 +131,8 @@ package import TLS
     }
 
     /// Until the certificate that clients see ends; nil: they see none.
-    package var certificateDays: Int? { encryption.secondsLeft.map { $0 / 86400 } }
+    package var certificateSeconds: Int? { encryption.secondsLeft }
+    package var certificateDays: Int? { certificateSeconds.map { $0 / 86400 } }
 
     /// Where an operator has to act.
     package var certificateWords: String? {

@@ -8,15 +8,18 @@ package import SystemIO
 package final class AuditLog: Sendable {
     /// This process's.
     package static let node = AuditLog()
+    /// Its slow statements are kept in the same way.
+    package static let slow = AuditLog()
 
     package struct Event: Sendable, Equatable {
         package let time: String
         package let what: String
         /// A JSON object of texts.
         package let details: String
-        fileprivate var isAnybodys = false
+        package fileprivate(set) var isAnybodys = false
     }
 
+    package static let failedLogin = "a login failed"
     /// So many are kept in memory.
     static let lastMax = 100
     /// Lines that wait for a disk that hangs; what comes beyond is counted.
@@ -32,6 +35,7 @@ package final class AuditLog: Sendable {
         /// Nil: there is no file.
         var bytesMax: Int?
         var trouble: String?
+        var listener: (@Sendable (Event) -> Void)?
     }
 
     /// The file, which its queue alone uses.
@@ -49,6 +53,9 @@ package final class AuditLog: Sendable {
     private let queue = DispatchQueue(label: "ddbnode.audit")
 
     package init() {}
+
+    /// `listener` hears of what is added from now on, on the thread that adds it; not of what anybody can cause.
+    package func listen(_ listener: @escaping @Sendable (Event) -> Void) { state.withLock { $0.listener = listener } }
 
     /// Writes to the file from now on, behind what it holds. Of what is there half of `bytesMax` is kept when that is reached, in a second file.
     package func begin(_ path: String, bytesMax: Int) throws(SystemError) {
@@ -72,8 +79,7 @@ package final class AuditLog: Sendable {
     /// Never waits. No secret may stand in `fields`.
     /// - Parameter isAnybodys: it takes no operator to cause this line, so there may be any number of them. They get half of each room, and push no other
     ///   lines out; what the file has no room for goes to one beside it.
-    package func add(_ what: String, _ fields: [(String, String)], isAnybodys: Bool = false) {
-        let time = WallClock.text()
+    package func add(_ what: String, _ fields: [(String, String)], isAnybodys: Bool = false, at time: String = WallClock.text()) {
         let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
         let event = Event(time: time, what: what, details: LineLogHandler.json(fields), isAnybodys: isAnybodys)
         let mayWait = state.withLock { state in
@@ -90,6 +96,7 @@ package final class AuditLog: Sendable {
             state.waiting += 1
             return true
         }
+        if !isAnybodys { state.withLock(\.listener)?(event) }
         guard mayWait else { return }
         queue.async { self.write([("time", time), ("event", what)] + fields, isAnybodys: isAnybodys) }
     }

@@ -11,18 +11,21 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import NodeStorage
+import Observing
 import Peering
 import Replication
 import Sessions
 import Snapshots
 import StatementGate
 import SystemIO
+import Telemetry
 import TextFrontEnd
 import Verifying
 
 /// One running node: its database, its role, its clients.
 @LoopActor final class Node {
     private static let sweepMs = 1000
+    static let starting = ReplyError(.notReady, "this node is starting; try again shortly")
 
     let context: NodeContext
     private let threads: ClientThreads
@@ -36,7 +39,9 @@ import Verifying
     private(set) lazy var snapshots = SnapshotServer(context, for: self)
     private(set) lazy var elections = ElectionDriver(context, for: self, seed: .random(in: .min ... .max))
     private(set) lazy var search = LeaderSearch(self)
-    var blocked: ReplyError? = ReplyError(.notReady, "this node is starting; try again shortly") { didSet { clients.nodeChanged() } }
+    private(set) lazy var observer = Observer(context, for: self)
+    private(set) lazy var feed = LiveFeed(observer)
+    var blocked: ReplyError? = Node.starting { didSet { clients.nodeChanged() } }
     var activeRole: (any ActiveRole)? { didSet { clients.nodeChanged() } }
     /// The database ends, and the node's role with it.
     var isHalting = false
@@ -59,6 +64,8 @@ import Verifying
     private(set) var databaseVersion = "-"
     /// Where clients that speak MariaDB's own protocol are told to connect; nil: nowhere.
     var mysqlAddress: NodeAddress?
+    /// The same for browsers.
+    var httpAddress: NodeAddress?
     let startedMs = EventLoop.nowMs()
 
     /// Told once, when clients' statements can run for the first time.
@@ -67,6 +74,8 @@ import Verifying
     var failed: (@LoopActor (String) -> Void)?
     /// An operator wants the process to end.
     var toldToStop: (@LoopActor () -> Void)?
+    /// Or to begin again, or to read its settings again; both give what that operator is told.
+    var toldToRestart, toldToReload: (@LoopActor () -> Result<[ReplyField], ReplyError>)?
     private var whenStopped: (@LoopActor () -> Void)?
 
     init(
@@ -209,6 +218,7 @@ import Verifying
         roleChanges += 1
         openForClients()
         clients.tell { $0.masterChanged() }
+        if let change = elections.loss.change(nowMs: EventLoop.nowMs()) { observer.record(change, in: epoch) }
     }
 
     private func retryPreparation(_ why: String) {
@@ -270,6 +280,8 @@ import Verifying
     // MARK: Stopping
 
     func shutDown() { toldToStop?() }
+    func restart() -> Result<[ReplyField], ReplyError> { toldToRestart?() ?? .failure(Self.starting) }
+    func reloadSettings() -> Result<[ReplyField], ReplyError> { toldToReload?() ?? .failure(Self.starting) }
 
     /// Lets running requests finish, within the limit, then stops the database. `done` is called once.
     func stop(_ done: @escaping @LoopActor () -> Void) {

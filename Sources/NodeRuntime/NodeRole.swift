@@ -28,7 +28,7 @@ extension Node {
             guard slave.replica.isLogKnown else { return nil }
             // Before journal and database are known to fit, the one may have to begin again.
             let fits = slave.replica.isReconciled || slave.replica.isWaitingForVerdict || slave.replica.databaseFailure != nil
-            let candidacy = Candidacy(isWanted: electsByItself || isAsked, keepsLog: fits && slave.snapshot.keepsLog, isStopping: isStopping)
+            let candidacy = Candidacy(isWanted: standsUnasked || isAsked, keepsLog: fits && slave.snapshot.keepsLog, isStopping: isStopping)
             return Standing(
                 logEnd: LogEnd(slave.replica.logEnd), acknowledged: slave.shortLog.acknowledged, configuration: configuration,
                 isElectable: candidacy.isElectable, standsLast: slave.cannotServe)
@@ -217,6 +217,7 @@ extension Node {
     /// This node won that epoch.
     func lead(_ epoch: Epoch) {
         guard let slave = activeRole as? SlaveRole else { return elections.resign(.stopping) }
+        keepPause(for: id)
         slave.stop()
         retire(slave)
         let replica = slave.replica
@@ -235,6 +236,7 @@ extension Node {
         clients.nodeChanged()
         change?.follows(leader)
         guard let leader else { return }
+        keepPause(for: leader)
         // Where a leader is that is not on the list is known from its link alone.
         if let member = membership.configuration.member(leader) { leaderLink?.follow(elections.address(of: member), leader) }
         if activeRole is SlaveRole { clients.tell { $0.masterChanged() } }

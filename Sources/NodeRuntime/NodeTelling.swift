@@ -9,6 +9,7 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import NodeStorage
+import Observing
 import Sessions
 import Snapshots
 import TextFrontEnd
@@ -21,7 +22,7 @@ extension Node {
     func statusRows() -> [[String?]] {
         var rows: [[String?]] = [
             ["node", "\(id)"], ["role", roleWord], ["epoch", "\(epoch)"], ["cluster", settings.cluster.name], ["address", address],
-            ["mysql", mysqlAddress?.description ?? "off"],
+            ["mysql", mysqlAddress?.description ?? "off"], ["http", httpAddress?.description ?? "off"],
             ["master", masterWords], ["version", DDBVersion.text], ["database", isWitness ? "none" : database?.endpoint == nil ? "down" : "up"],
             ["database.mode", settings.database.mode.rawValue], ["database.version", databaseVersion],
             ["database.corrections", "\(databaseWatch.corrections)"],
@@ -49,6 +50,7 @@ extension Node {
     private var failoverWords: String {
         let configuration = membership.configuration
         let copies = settings.replication.acks.copies(voters: configuration.holders.count)
+        if isPaused { return "paused: no other node takes over by itself until .resume" }
         if electsByItself {
             return "automatic: \(configuration.majority) of \(configuration.voters.count) nodes must be within reach of each other"
         }
@@ -75,32 +77,37 @@ extension Node {
     var readsWords: String { notReady == nil && probe.trouble == nil ? "; reads still work here" : "" }
 
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
-        guard let activeRole else { return done(.failure(ReplyError(.notReady, "this node is starting; try again shortly"))) }
+        guard let activeRole else { return done(.failure(Self.starting)) }
         activeRole.confirmedPosition(done)
     }
 
     var stalenessMs: Int? { activeRole?.stalenessMs }
 
     func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
-        guard let activeRole else { return done(.failure(ReplyError(.notReady, "this node is starting; try again shortly"))) }
+        guard let activeRole else { return done(.failure(Self.starting)) }
         activeRole.remove(id, done)
     }
 
     /// A write that would only wait for nodes that are away is refused.
     var writeRefusal: ReplyError? { activeRole?.writeRefusal }
     private var handOverWords: String {
-        electsByItself
+        electsByItself && !isPaused
             ? "It hands over to a slave that has everything and whose database works; .nodes tells their states."
             : "No other node takes over by itself here: see what holds the database up, and restart it."
     }
 
-    private var health: String {
-        if let removal { return "Not serving: \(String(decoding: removal.message, as: UTF8.self))." }
-        let troubles = [
+    /// What an operator should look at, whatever the node's role; whole sentences.
+    var troubles: [String] {
+        [
             otherCluster, clients.common.shortageWords, databaseWatch.words, search.words, verifier.words, context.certificateWords,
-            AuditLog.node.trouble,
+            AuditLog.node.trouble, isPaused ? "Automatic failover is paused: say .resume." : nil,
         ]
         .compactMap { $0 }
+    }
+
+    var health: String {
+        if let removal { return "Not serving: \(String(decoding: removal.message, as: UTF8.self))." }
+        let troubles = troubles
         let role = roleHealth
         // Not all is.
         return (troubles + (troubles.isEmpty || !role.hasPrefix("All is well") ? [role] : [])).joined(separator: " ")
@@ -153,6 +160,8 @@ extension Node: SnapshotDonor {
 extension Node: ClientHost {
     var logins: any ClientLogins { clients.logins }
     func tellClients() { clients.tellNow() }
+    func digests(_ done: @escaping Rows) { observer.digests.get(done) }
+    func sessions(_ done: @escaping Rows) { observer.sessions.get(done) }
 
     func renewDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) {
         clients.renewDefaults { [self] isOther in

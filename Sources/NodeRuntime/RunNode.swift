@@ -3,11 +3,13 @@ package import ClusterModel
 import Dispatch
 import EventLoop
 import Glibc
+import LineProtocol
 import Logging
 package import NodeConfig
 import NodeCore
 import NodeLogging
 import NodeStorage
+import Observing
 import Sessions
 import SystemIO
 import TextFrontEnd
@@ -28,6 +30,7 @@ package func runNode(
     interrupted: @escaping @Sendable () -> Bool = { false },
     ready: @escaping @Sendable (NodePlace) -> Void
 ) -> Never {
+    Restart.prepare()
     let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
     for warning in settings.warnings { log.warning(warning) }
     // A core file would hold the cluster's secret, and what logs clients in.
@@ -48,6 +51,9 @@ package func runNode(
     private static var current: RunningProcess?
     /// A slave or witness that was told no port looks through these, after the master's default.
     private static let slavePorts: ClosedRange<UInt16> = 7002...7999
+    private static let slowLogBytesMax = 64 << 20
+    /// For the answer to who asked for a restart.
+    private static let lastAnswerMs = 50
 
     private let loop: EventLoop
     private let log: NodeLog
@@ -55,10 +61,11 @@ package func runNode(
     private let listener: Listener
     /// In the data folder, for whoever looks after the node.
     private var operators: Listener?
-    private let mysql: MySQLListeners
+    private let mysql, http: FrontListeners
     private let signals = Signals()
     private let reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
     private var exitCode = ExitCode.stopped
+    private var isRestarting = false
 
     static func begin(
         _ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
@@ -103,11 +110,14 @@ package func runNode(
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(settings.tls) } catch {
             throw StartProblem(words: error.description, code: ExitCode.usage)
         }
-        do throws(SystemError) { try AuditLog.node.begin(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax) } catch {
-            throw StartProblem(words: "the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
+        do throws(SystemError) {
+            try AuditLog.node.begin(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax)
+            if !node.isWitness { try AuditLog.slow.begin(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax) }
+        } catch {
+            throw StartProblem(words: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
         }
         door.node = node
-        mysql = MySQLListeners(node)
+        (mysql, http) = (FrontListeners(node, .mysql), FrontListeners(node, .http))
         do throws(SystemError) {
             operators = try Listener(loop, folder: directory.path, name: NodePlace.socketName) { [node] descriptor in
                 node.clients.serveOperator { TextDoor($0, node).operatorArrived(descriptor) }
@@ -117,7 +127,11 @@ package func runNode(
         } catch {
             log.warning("the node can't be reached by its data folder, only by its address", ["data": directory.path, "why": "\(error)"])
         }
-        if let problem = mysql.open(besides: listener.port) { throw StartProblem(words: problem, code: ExitCode.failed) }
+        let problem =
+            mysql.open(node.isWitness ? .off : settings.mysql.listen, socket: settings.mysql.socket, besides: listener.port)
+            ?? http.open(settings.http.listen, besides: listener.port)
+        if let problem { throw StartProblem(words: problem, code: ExitCode.failed) }
+        (node.mysqlAddress, node.httpAddress) = (settings.mysql.advertise ?? mysql.addresses.first, http.addresses.first)
         log.notice(
             "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
     }
@@ -176,7 +190,7 @@ package func runNode(
     private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodePlace) -> Void) {
         signals.on(SIGTERM) { [unowned self] in stop("SIGTERM") }
         signals.on(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
-        signals.on(SIGHUP) { [unowned self] in reloadSettings() }
+        signals.on(SIGHUP) { [unowned self] in _ = reloadSettings() }
         node.becameReady = { [unowned self] in
             log.record("ready", ["role": node.isWitness ? "witness" : node.role.rawValue, "address": node.address])
             // At the node's own terminal sits its user.
@@ -184,15 +198,47 @@ package func runNode(
             if let address = NodeAddress(node.address) { ready(.address(NodeAddress(host: address.host, port: listener.port))) }
         }
         node.toldToStop = { [unowned self] in stop("an operator's command") }
+        node.toldToRestart = { [unowned self] in restart() }
+        node.toldToReload = { [unowned self] in reloadSettings() }
         node.failed = { [unowned self] why in
             LogWriter.standardError.write("ddbnode: \(why)\n")
             exitCode = ExitCode.failed
             stop("failure")
         }
+        node.observer.begin()
         node.start()
     }
 
-    private func stop(_ why: String) {
+    private func restart() -> Result<[ReplyField], ReplyError> {
+        guard !node.isStopping else { return .failure(ReplyError(.shuttingDown, "this node is stopping already")) }
+        if let obstacle = Restart.obstacle ?? obstacleInSettings() {
+            return .failure(ReplyError(.badRequest, "the node goes on, since it would not start again: \(obstacle)"))
+        }
+        loop.after(milliseconds: Self.lastAnswerMs) { [self] in if !node.isStopping { stop("restart", thenStarts: true) } }
+        return .success([.text("restart", "begun")])
+    }
+
+    private func obstacleInSettings() -> String? {
+        let new: NodeSettings
+        do throws(ConfigProblems) { new = try reload?().get() ?? node.settings } catch { return error.description }
+        guard new.cluster.secret != nil || !node.context.hasSecret else { return "the nodes' secret is gone" }
+        guard new.cluster.name == node.settings.cluster.name, new.id ?? node.id == node.id, (new.role == .witness) == node.isWitness else {
+            return "cluster.name, id or role are not those of its data folder"
+        }
+        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { return error.description }
+        return nil
+    }
+
+    /// A port that the node chose itself stays its own: its folder may go by it.
+    private var samePort: [String] {
+        let listen = node.settings.listen ?? NodeAddress(host: "127.0.0.1", port: 0)
+        return listen.port == 0 ? ["--listen", "\(NodeAddress(host: listen.host, port: listener.port))"] : []
+    }
+
+    /// Probes are answered to the end.
+    private func stop(_ why: String, thenStarts: Bool = false) {
+        if isRestarting { return isRestarting = false }
+        isRestarting = thenStarts
         if node.isStopping {
             // Asked twice: somebody is in a hurry. The database dies with this process and recovers at its next start.
             log.warning("stopped at once", ["signal": why])
@@ -204,6 +250,7 @@ package func runNode(
         mysql.close()
         node.stop { [self] in
             log.notice("stopped")
+            if isRestarting { Restart.atExit(adding: samePort) }
             Self.end(exitCode)
         }
     }
@@ -212,29 +259,36 @@ package func runNode(
     private static func end(_ code: Int32) -> Never {
         LogWriter.standardError.flush()
         AuditLog.node.flush()
+        AuditLog.slow.flush()
         exit(code)
     }
 
-    private func reloadSettings() {
-        guard let reload else { return log.notice("nothing to reload: the node was started without --config") }
-        switch reload() {
-        case .failure(let problems): log.error("the configuration was not reloaded", ["problems": problems.description])
-        case .success(let new):
-            guard new.cluster.secret != nil || !node.context.hasSecret else {
-                let what =
-                    "the nodes' secret is gone\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")"
-                return log.error("the configuration was not reloaded", ["problems": what])
-            }
-            do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch {
-                return log.error("the configuration was not reloaded", ["problems": error.description])
-            }
-            let difference = NodeSettings.reloadable(from: node.settings, to: new)
-            NodeLog.setLevel(new.log.level.logging)
-            AuditLog.node.limit(bytesMax: new.log.auditBytesMax)
-            node.reload(new)
-            log.record("configuration reloaded", ["changed": difference.changed.joined(separator: ",")])
-            if !difference.fixed.isEmpty { log.warning("these changes need a restart", ["keys": difference.fixed.joined(separator: ",")]) }
+    private func reloadSettings() -> Result<[ReplyField], ReplyError> {
+        guard let reload else {
+            let words = "nothing to reload: the node was started without --config"
+            log.notice(words)
+            return .failure(ReplyError(.badRequest, words))
         }
+        let new: NodeSettings
+        do throws(ConfigProblems) { new = try reload().get() } catch { return notReloaded(error.description) }
+        guard new.cluster.secret != nil || !node.context.hasSecret else {
+            return notReloaded(
+                "the nodes' secret is gone\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")")
+        }
+        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { return notReloaded(error.description) }
+        let difference = NodeSettings.reloadable(from: node.settings, to: new)
+        let (changed, fixed) = (difference.changed.joined(separator: ","), difference.fixed.joined(separator: ","))
+        NodeLog.setLevel(new.log.level.logging)
+        AuditLog.node.limit(bytesMax: new.log.auditBytesMax)
+        node.reload(new)
+        log.record("configuration reloaded", ["changed": changed])
+        if !fixed.isEmpty { log.warning("these changes need a restart", ["keys": fixed]) }
+        return .success([.text("changed", changed.isEmpty ? "-" : changed), .text("need_restart", fixed.isEmpty ? "-" : fixed)])
+    }
+
+    private func notReloaded(_ problems: String) -> Result<[ReplyField], ReplyError> {
+        log.error("the configuration was not reloaded", ["problems": problems])
+        return .failure(ReplyError(.badRequest, "the configuration was not reloaded: \(problems)"))
     }
 }
 

@@ -7,6 +7,7 @@ import NodeLogging
 import NodeStorage
 package import Replication
 import SystemIO
+package import Telemetry
 
 /// What an election asks of its node, and has it do.
 @LoopActor package protocol ElectionHost: AnyObject {
@@ -39,6 +40,7 @@ import SystemIO
     private var lastHeardMs = 0
     /// When this node last followed or was a leader; nil: not since it started.
     private var ledMs: Int?
+    package private(set) var loss: MasterLoss
     private var isStopped = false
     /// The disk holds what this node must remember. While it does not, nothing is promised to anybody.
     private var isStored: Bool { context.directory.state.hardState == election.hardState }
@@ -46,6 +48,7 @@ import SystemIO
     package init(_ context: NodeContext, for host: any ElectionHost, seed: UInt64) {
         self.context = context
         self.host = host
+        loss = MasterLoss(timeoutMs: context.settings.failover.electionTimeoutMs)
         election = Election(
             own: context.id, hardState: context.directory.state.hardState, electionTimeoutMs: context.settings.failover.electionTimeoutMs, seed: seed,
             nowMs: EventLoop.nowMs())
@@ -87,19 +90,28 @@ import SystemIO
         // Each piece of a stream tells the same.
         guard now != lastHeardMs || election.leader != id || epoch != election.epoch else { return }
         (lastHeardMs, ledMs) = (now, now)
+        loss.heard(id, nowMs: now)
         // That an election is due later is seen when the timer looks; here events pass.
         let actions = election.heardLeader(id, epoch: epoch, nowMs: now)
         if !actions.isEmpty { perform(actions) }
     }
 
-    package func leaderGone(_ id: NodeID) { perform(election.leaderGone(id, nowMs: EventLoop.nowMs())) }
+    package func leaderGone(_ id: NodeID) {
+        loss.gone(id, nowMs: EventLoop.nowMs())
+        perform(election.leaderGone(id, nowMs: EventLoop.nowMs()))
+    }
 
     /// A follower answered the heartbeat that was sent to it then.
     package func heard(from id: NodeID, sentMs: Int) { election.heard(from: id, sentMs: sentMs) }
 
     package func saw(_ epoch: Epoch) { perform(election.saw(epoch, nowMs: EventLoop.nowMs())) }
     package func resign(_ why: StepDown) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
-    package func handOver(to id: NodeID) { perform(election.handOver(to: id)) }
+
+    /// See `ElectionAsk.handsOver`.
+    package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
+        ask(id, .handsOver(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
+        perform(election.handOver(to: id))
+    }
 
     /// An operator wants this node to be master. False when it can't stand.
     package func stand() -> Bool {
@@ -151,6 +163,7 @@ import SystemIO
             case .follow(let leader, let epoch): host.follow(leader, epoch)
             case .stopLeading(let epoch, let why):
                 ledMs = EventLoop.nowMs()
+                loss.steppedDown(context.id, nowMs: EventLoop.nowMs())
                 host.stopLeading(epoch, why)
             }
         }
@@ -204,7 +217,7 @@ import SystemIO
     /// Asks another member; `done` hears the rows of its answer, or nil.
     package func ask(_ id: NodeID, _ ask: ElectionAsk, done: @escaping @LoopActor ([[String?]]?) -> Void) {
         guard let line = line(to: id) else { return done(nil) }
-        line.ask(ask, milliseconds: election.electionTimeoutMs) { [weak self] rows in
+        line.ask(ask.fields, milliseconds: election.electionTimeoutMs) { [weak self] rows in
             if rows == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.places.failed(id, at: place) }
             done(rows)
         }
@@ -278,6 +291,9 @@ import SystemIO
         case .timeoutNow(let epoch):
             guard let standing = host.standing(isAsked: true) else { return [] }
             return perform(election.timeoutNow(epoch, from: id, nowMs: now, standing: standing), answering: id)
+        case .handsOver(let waitedMs, let trouble):
+            loss.handedOver(waitedMs: Int(waitedMs), trouble: trouble, nowMs: now)
+            return []
         case .leads(let epoch, let byForce):
             if byForce, leader != id, goesOnWithoutForced { return [] }
             // Whether the master by force gives way to them shows when they lead for a while: see `ForcedLead`. Until then they need not know of it.

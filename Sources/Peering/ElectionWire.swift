@@ -7,6 +7,8 @@ package enum ElectionAsk: Equatable {
     case vote(VoteRequest)
     /// The leader of this epoch asks the other to stand at once.
     case timeoutNow(Epoch)
+    /// Before that, for the record: how long writes have waited, and what is wrong; nil: an operator asked for it.
+    case handsOver(waitedMs: UInt32, trouble: String?)
     /// The sender leads this epoch; `byForce`: an operator made it master without some of the others.
     case leads(Epoch, byForce: Bool)
     /// A newer list of the members.
@@ -24,6 +26,7 @@ package enum ElectionAsk: Equatable {
                 "\(request.stamp.version)",
             ]
         case .timeoutNow(let epoch): ["timeout-now", "\(epoch)"]
+        case .handsOver(let waitedMs, let trouble): ["hands-over", "\(waitedMs)", trouble]
         case .leads(let epoch, let byForce): ["leads", "\(epoch)"] + (byForce ? ["force"] : [])
         case .members(let text): ["members", text]
         case .standing: ["standing"]
@@ -48,6 +51,9 @@ package enum ElectionAsk: Equatable {
         case "timeout-now" where words.count == 2:
             guard let epoch = Epoch(told: words[1]) else { return nil }
             self = .timeoutNow(epoch)
+        case "hands-over" where words.count == 3:
+            guard let waitedMs = UInt32(words[1]) else { return nil }
+            self = .handsOver(waitedMs: waitedMs, trouble: fields[2])
         case "leads" where words.count == 2 || words.count == 3 && words[2] == "force":
             guard let epoch = Epoch(told: words[1]) else { return nil }
             self = .leads(epoch, byForce: words.count == 3)

@@ -1,15 +1,15 @@
-import ClusterModel
+package import ClusterModel
 import Digests
-import EventLoop
+package import EventLoop
 import NodeConfig
-import NodeCore
+package import NodeCore
 import NodeLogging
 import Replication
 
-/// A connection to another node over which leadership is asked about: dialled when it is needed, kept while it works.
+/// A connection to another node over which it is asked: dialled when it is needed, kept while it works.
 ///
 /// One question after another; a question that can't be put or is not answered in time is answered by nil. Whoever asks asks again.
-@LoopActor final class PeerLine {
+@LoopActor package final class PeerLine {
     private struct Question {
         let fields: [String?]
         let dueMs: Int
@@ -29,7 +29,7 @@ import Replication
     private var asked: Question?
     private var timer: TimerID?
 
-    package init(_ context: NodeContext, _ id: NodeID, _ address: String, reached: @escaping @LoopActor () -> Void) {
+    package init(_ context: NodeContext, _ id: NodeID, _ address: String, reached: @escaping @LoopActor () -> Void = {}) {
         self.context = context
         self.id = id
         self.address = address
@@ -37,11 +37,19 @@ import Replication
     }
 
     /// `done` hears the answer's rows, or nil after `milliseconds` at the latest.
-    package func ask(_ ask: ElectionAsk, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+    package func ask(_ fields: [String?], milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
         guard waiting.count < Self.waitingMax else { return done(nil) }
-        waiting.append(Question(fields: ask.fields, dueMs: EventLoop.nowMs() + milliseconds, done: done))
+        waiting.append(Question(fields: fields, dueMs: EventLoop.nowMs() + milliseconds, done: done))
         watch()
         if channel == nil { dial(milliseconds) } else { next() }
+    }
+
+    /// The same for the only question of this line, which lives until that is answered.
+    package func askOnce(_ fields: [String?], milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+        ask(fields, milliseconds: milliseconds) { [self] rows in
+            close()
+            done(rows)
+        }
     }
 
     private func dial(_ milliseconds: Int) {
@@ -73,7 +81,7 @@ import Replication
             next()
         case .snapshot: break  // asked for over a connection of its own alone
         case .ended(let why):
-            context.log.debug("a node can't be asked about leadership", ["node": "\(id)", "why": why.words])
+            context.log.debug("a node can't be asked", ["node": "\(id)", "why": why.words])
             fail()
         }
     }

@@ -25,7 +25,7 @@ extension ClientSession {
         }
     }
 
-    private func operate(_ command: String, _ ask: @escaping @LoopActor @Sendable (any ClientHost, @escaping ClientHost.Done) -> Void) {
+    func operate(_ command: String, _ ask: @escaping @LoopActor @Sendable (any ClientHost, @escaping ClientHost.Done) -> Void) {
         ifAdministrator { [self] error in
             guard let error else { return service.ask(ask) { [self] in operated(command, $0) } }
             noteOperator(command, error, isAnybodys: true)
@@ -53,6 +53,14 @@ extension ClientSession {
         ifAdministrator { [self] error in
             if let error { return answer(error) }
             answerTable(["time", "event", "details"], AuditLog.node.last.map { [$0.time, $0.what, $0.details] })
+        }
+    }
+
+    /// A table of all nodes, each row behind its node's number.
+    func tellOperator(_ columns: [String], _ ask: @escaping @LoopActor @Sendable (any ClientHost, @escaping ClientHost.Rows) -> Void) {
+        ifAdministrator { [self] error in
+            if let error { return answer(error) }
+            service.ask(ask) { [self] in answerTable(["node"] + columns, $0) }
         }
     }
 

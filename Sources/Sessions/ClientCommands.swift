@@ -1,7 +1,9 @@
 import ClusterModel
 import LineProtocol
+import MariaDBConnector
 import NodeConfig
 import NodeCore
+import Telemetry
 
 /// Requests that are no statements: what is asked of the node itself.
 extension ClientSession {
@@ -16,8 +18,7 @@ extension ClientSession {
         case .auth(let user, let password): return authenticate(user, password)
         case .forwarded, .link, .peer: return client?.perform(command) ?? ()
         case .role, .status, .nodes, .format, .wait, .reset, .remove, .rebuild, .promote, .switchover, .shutdown, .events, .whoami, .consistency,
-            .maxStaleness, .verify, .id,
-            .outcome:
+            .maxStaleness, .verify, .id, .outcome, .restart, .reload, .pause, .digests, .sessions, .kill:
             break
         }
         guard isAllowed else { return answer(authRequired) }
@@ -43,6 +44,12 @@ extension ClientSession {
         case .promote(let force): promote(force: force)
         case .switchover(let id): switchOver(to: id)
         case .shutdown: shutDown()
+        case .restart: operate("restart") { $1($0.restart()) }
+        case .reload: operate("reload") { $1($0.reloadSettings()) }
+        case .pause(let isPaused): operate(isPaused ? "pause" : "resume") { $0.pause(isPaused, done: $1) }
+        case .digests: tellOperator(DigestTable.columns) { $0.digests($1) }
+        case .sessions: tellOperator(SessionRow.columns) { $0.sessions($1) }
+        case .kill(let number, let isQuery): kill(SessionKill(number, isQuery: isQuery, by: isOperator ? nil : local.account?.user), isOnRecord: true)
         case .events: tellEvents()
         case .whoami: tellWho()
         case .id(let id):

@@ -97,7 +97,7 @@ extension ClientSession {
 
     private func noteFailure(of user: String) {
         AuditLog.node.add(
-            "a login failed", [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine")],
+            AuditLog.failedLogin, [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine")],
             isAnybodys: true)
     }
 

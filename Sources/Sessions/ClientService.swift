@@ -36,10 +36,16 @@ package final class ClientService {
     package private(set) var sessions: [UInt64: ClientSession] = [:]
     /// Connections that have shown nothing yet, and have no client's place.
     package let newcomers: Doorstep
+    /// Connections of HTTP, which have none either.
+    package let visitors: Doorstep
+    let meter: LoopMeter
     var isSparing = false
     private var whenDrained: (() -> Void)?
 
-    package init(_ loop: EventLoop, _ common: ClientsInCommon, for host: any ClientHost, _ node: NodeFacts, log: NodeLog) {
+    package init(
+        _ loop: EventLoop, _ common: ClientsInCommon, for host: any ClientHost, _ node: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()
+    ) {
+        self.meter = meter
         (self.loop, self.common, self.host, self.node, self.log) = (loop, common, host, node, log)
         let settings = node.settings
         pool = ConnectionPool(
@@ -50,6 +56,7 @@ package final class ClientService {
         pool.retired = { [weak lanes] in lanes?.retire() }
         lookups = ControlConnection(loop)
         newcomers = Doorstep(loop, milliseconds: Doorstep.proofMs)
+        visitors = Doorstep(loop, milliseconds: Self.loginMs)
         relayedLogins = RelayedLogins(loop)
         leftCommits = OrphanedCommits(pool)
         pool.lacking = { [weak self] in self?.spareConnectionLater() }
@@ -144,8 +151,10 @@ package final class ClientService {
     // MARK: Time and end
 
     private func tickLater() {
+        let beganNs = EventLoop.now()
         // Held by it: a loop's service lives as long as the process.
         loop.after(milliseconds: Self.tickMs) { [self] in
+            meter.add(delayUs: max(0, Int(EventLoop.now() - beganNs) / 1000 - Self.tickMs * 1000))
             sweep()
             lanes.trim()
             tickLater()

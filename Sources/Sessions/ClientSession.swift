@@ -19,7 +19,8 @@ package final class ClientSession: TurnEndWork {
     private(set) var client: (any FrontEnd)?
     /// Where the client is, as found when it came: a broken connection has no address.
     let host: PeerHost, remoteAddress: String?
-    private(set) var replies: any ReplySink
+    let connectedMs = EventLoop.nowMs()
+    let replies: MeasuredReplies
     package let local: LocalSession
     /// Made when something is forwarded for the first time.
     var forwarded: ForwardedSession?
@@ -79,9 +80,9 @@ package final class ClientSession: TurnEndWork {
     private(set) var lastActiveMs = EventLoop.nowMs()
 
     init(_ service: ClientService, number: UInt64, _ client: any FrontEnd, _ replies: any ReplySink) {
-        (self.service, self.number, self.client, self.replies) = (service, number, client, replies)
+        (self.service, self.number, self.client, self.replies) = (service, number, client, MeasuredReplies(replies))
         (host, remoteAddress) = (client.host, client.remoteAddress)
-        local = LocalSession(service, number: number, replies)
+        local = LocalSession(service, number: number, self.replies)
         local.nextRead = { [unowned self] in nextRead($0) }
     }
 
@@ -130,6 +131,7 @@ package final class ClientSession: TurnEndWork {
     /// It is no client any more: what it did as one is over.
     func leave() {
         client = nil
+        measure(isAnswered: false)
         local.abandon()
         forwarded?.reset()
         service.applied.cancel(appliedWait)
@@ -143,7 +145,7 @@ package final class ClientSession: TurnEndWork {
     /// Replies go to that node in the form of nodes.
     package func tellSlave(over channel: Channel) {
         let new = ForwardedReplies(channel)
-        (toSlave, replies, local.replies) = (new, new, new)
+        (toSlave, replies.client) = (new, new)
     }
 
     private static let lineBytesMaxBeforeLogin = 4096
@@ -189,6 +191,7 @@ package final class ClientSession: TurnEndWork {
 
     /// The request at hand is answered.
     package func finishRequest() {
+        measure(isAnswered: true)
         toSlave?.settled(isStuck ? local.hold.union(.transaction) : local.hold, lexicalBits: local.mode.bits)
         guard together == 0 else { return together -= 1 }
         isBusy = false
@@ -210,6 +213,9 @@ package final class ClientSession: TurnEndWork {
         guard refusal(of: read) == nil, let what = try? read.get(), isWelcome(what) else { return nil }
         _ = queue.beginNext()
         together += 1
+        var measured = MeasuredStatement(sql)
+        measured.isRead(as: what, in: mode)
+        replies.following.append(measured)
         return LocalStatement(sql, what) { [self] _ in finishRequest() }
     }
 
@@ -273,7 +279,7 @@ package final class ClientSession: TurnEndWork {
             if let refusal = service.node.dataRefusal { return answer(refusal) }
             return livesOnMaster ? forward(sql, .effectless) : readHere(sql, .effectless)
         }
-        if !form.isPreparation { (id, nextID) = (nextID, nil) }
+        if !form.isPreparation { (id, nextID, replies.statement) = (nextID, nil, MeasuredStatement(sql)) }
         waitsUntilMs = EventLoop.nowMs() + service.settings.failover.clientWaitMs
         attempt(sql, isFirst: true)
     }
@@ -298,6 +304,7 @@ package final class ClientSession: TurnEndWork {
         let (mode, other) = modes
         let first = read(sql, mode)
         if let told = (try? first.get())?.tellingOfAll(sql) { return attempt(told, isFirst: isFirst) }
+        if isFirst, replies.statement?.shape == 0, case .success(let what) = first { replies.statement?.isRead(as: what, in: mode) }
         if isFirst, let lost {
             switch lost.fate(of: try? first.get(), inTurn: turn) {
             case .refuse(let error): return answer(local.stuck ?? awaited.map { .idGone($0) } ?? error)
@@ -364,35 +371,4 @@ package final class ClientSession: TurnEndWork {
 
     /// The master is another one from now on.
     func masterChanged() { forwarded?.masterChanged() }
-
-    private func read(_ sql: [UInt8], _ mode: LexicalMode) -> Result<Classification, Unsorted> {
-        guard form.isText else { return service.texts.read(sql, mode: mode, prepared: prepared) }
-        return sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
-    }
-
-    private func refusal(of result: Result<Classification, Unsorted>) -> ReplyError? {
-        // As MariaDB answers where nothing but comments or semicolons came.
-        if case .failure(let unsorted) = result, unsorted.reason == .empty {
-            return ReplyError(number: 1065, state: "42000", message: Array("Query was empty".utf8))
-        }
-        // What a slave forwarded is held to a slave's rules here, too.
-        return (tellsHold ? refusal(of: result, as: .slave) : nil) ?? refusal(of: result, as: service.role)
-    }
-
-    private func refusal(of result: Result<Classification, Unsorted>, as role: Role) -> ReplyError? {
-        var options = service.gateOptions(of: local.account)
-        if local.keepsConnection {
-            (options.multiStatements, options.clientFiles) = (service.settings.mysql.multiStatements && takesSeveral, local.options.sendsFiles)
-        }
-        guard
-            case .refuse(let refusal) = decide(
-                result, role: role, options: options, session: local.shape, master: service.masterWords)
-        else { return nil }
-        return ReplyError(ProtocolErrorCode(rawValue: refusal.code.rawValue) ?? .unknownStatement, refusal.message)
-    }
-
-    /// On a slave, what is prepared is prepared on the master, but for what a READ ONLY transaction prepares here.
-    private var prepared: PreparedStatements {
-        service.role == .master || local.inTransaction ? local.prepared : forwarded?.prepared ?? local.prepared
-    }
 }

@@ -6,11 +6,12 @@ import MariaDBConnector
 import NodeCore
 import NodeStorage
 import StatementGate
+import Telemetry
 
 /// What a slave's session forwards to the master, and what becomes of it.
 extension ClientSession {
     func forward(_ sql: [UInt8], _ what: Classification) {
-        lastWasForwarded = true
+        (lastWasForwarded, replies.run.isForwarded) = (true, true)
         let form = form
         let statement = ForwardedStatement(
             sql: sql, form: form, id: id, consistency: consistency, commit: commitID(for: what),

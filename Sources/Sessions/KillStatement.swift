@@ -72,13 +72,15 @@ extension ClientSession {
         }
     }
 
-    func kill(_ kill: SessionKill) {
+    func kill(_ kill: SessionKill, isOnRecord: Bool = false) {
         service.ask {
             $0.perform(kill, done: $1)
         } done: { [weak self] (outcome: SessionKill.Outcome) in
             guard let self, self.isConnected else { return }
             switch outcome {
-            case .done: self.killed(.success(nil))
+            case .done:
+                if isOnRecord { self.noteOperator("kill \(kill.number)\(kill.isQuery ? " query" : "")", nil, isAnybodys: kill.user != nil) }
+                self.killed(.success(nil))
             case .unknown:
                 self.answer(ReplyError(number: 1094, state: "HY000", message: Array("Unknown thread id: \(kill.number)".utf8)))
             case .foreign:
@@ -86,7 +88,7 @@ extension ClientSession {
                     if let error { return self?.answer(error) ?? () }
                     var anybodys = kill
                     anybodys.user = nil
-                    self?.kill(anybodys)
+                    self?.kill(anybodys, isOnRecord: isOnRecord)
                 }
             }
         }

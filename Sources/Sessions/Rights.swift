@@ -1,7 +1,8 @@
 import ClusterModel
 import EventLoop
-import LineProtocol
+package import LineProtocol
 import MariaDBConnector
+import NodeConfig
 import NodeCore
 
 /// Whether a client's account may do what is no statement. The database decides, on a fresh login of that very account: it counts roles that are active
@@ -11,7 +12,12 @@ extension ClientSession {
     private static let operatorsQuestion = "SET GLOBAL rpl_semi_sync_master_trace_level = @@GLOBAL.rpl_semi_sync_master_trace_level"
 
     /// For commands that change the cluster. `done` hears why the client may not, or nil; everybody may where clients have no accounts.
-    func ifAdministrator(_ done: @escaping (ReplyError?) -> Void) {
+    package func ifAdministrator(_ done: @escaping (ReplyError?) -> Void) {
+        // It has no accounts, whether or not the others have.
+        if service.settings.role == .witness, service.settings.cluster.secret != nil, !isOperator {
+            let words = "a witness knows no accounts: come by its data folder, with the cluster's secret, or with a certificate of tls.operators"
+            return done(ReplyError(.adminRefused, words))
+        }
         askDatabase(Self.operatorsQuestion, isOfServer: true, done) { account, error in
             guard let error else { return nil }
             guard error.number == Self.missingPrivilege else { return error.reply }

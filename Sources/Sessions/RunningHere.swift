@@ -4,6 +4,7 @@ import LineProtocol
 import MariaDBConnector
 import NodeCore
 import StatementGate
+import Telemetry
 
 /// Statements on this node's own database.
 extension ClientSession {
@@ -27,7 +28,7 @@ extension ClientSession {
             awaited = nil
             return answer(error)
         }
-        lastWasForwarded = false
+        (lastWasForwarded, replies.run.isForwarded) = (false, false)
         // Strong, until it is answered: a weak reference would slow down every use of the session.
         var statement = LocalStatement(sql, what, identity) { [self] success in
             if success {

@@ -35,10 +35,12 @@ package struct SessionKill: Sendable {
     /// Whose sessions may be ended; nil: anybody's.
     var user: String?
 
+    init(_ number: UInt32, isQuery: Bool, by user: String?) { (self.number, self.isQuery, self.user) = (number, isQuery, user) }
+
     /// Nil where the target is one of the database's connections.
     init?(_ target: KillTarget, by user: String?) {
         guard let number = UInt32(exactly: target.number), number >= Self.first else { return nil }
-        (self.number, isQuery, self.user) = (number, target.isQuery, user)
+        self.init(number, isQuery: target.isQuery, by: user)
     }
 }
 

@@ -5,10 +5,9 @@ extension Command {
     /// A witness has nothing to answer it with.
     var isAboutData: Bool {
         switch self {
-        case .wait, .verify, .promote, .rebuild, .id, .outcome: true
+        case .wait, .verify, .promote, .rebuild, .id, .outcome, .pause, .digests, .sessions, .kill: true
         case .ping, .role, .status, .nodes, .format, .reset, .auth, .consistency, .maxStaleness, .remove, .switchover, .shutdown, .events, .whoami,
-            .help, .quit, .link, .peer,
-            .forwarded:
+            .restart, .reload, .help, .quit, .link, .peer, .forwarded:
             false
         }
     }

@@ -69,6 +69,7 @@ import SystemIO
     private var hasPutBack = false
     /// Why there was none, or can't be one.
     package private(set) var trouble: String?
+    private lazy var record = SnapshotRecord(context: context)
 
     package init(_ context: NodeContext, for slave: any SnapshotJoiner) {
         self.context = context
@@ -174,7 +175,7 @@ import SystemIO
     }
 
     private func start(_ why: String) {
-        context.log.record("taking a snapshot", ["why": why])
+        record.began(why)
         // Where the log is known, it goes on: what this node acknowledges counts all the while.
         if rebuild == nil || !slave.isLogKnown { slave.suspendLink() }
         take()
@@ -225,7 +226,7 @@ import SystemIO
     }
 
     private func pause(_ why: String) {
-        context.log.warning("the snapshot broke off; it is begun again", ["why": why, "retry_ms": "\(retryMs)"])
+        record.brokeOff(why, retryMs: retryMs)
         state = .pausing(why: why)
         retry = context.loop.after(milliseconds: retryMs) { [weak self] in self?.take() }
         retryMs = min(retryMs * 2, Self.retryLastMs)
@@ -347,7 +348,7 @@ import SystemIO
 
     private func inUse(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
         hasPutBack = false
-        context.log.record("the snapshot is in use", ["position": "\(position)"])
+        record.ended(at: position)
         state = .idle
         trouble = nil
         if isInPlaceOfParted { slave.partedIsReplaced() }

@@ -8,6 +8,7 @@ package import NodeCore
 import NodeLogging
 import NodeStorage
 package import Replication
+import Telemetry
 
 extension StreamHash: StreamDigest {}
 
@@ -37,6 +38,7 @@ extension StreamHash: StreamDigest {}
     /// How much the joiner had taken when that last changed, and when it was.
     private var taken: UInt64 = 0
     private var takenMs = 0
+    private var beganMs = 0
 
     /// `over` hears that all was sent, or why not; unless `close()` came first.
     package init(
@@ -58,6 +60,7 @@ extension StreamHash: StreamDigest {}
         guard let target = context.administrator else { return fail("the giving node's database is down") }
         if let refusal = server.refusal(kind) { return fail(refusal.words) }
         context.log.notice("giving a snapshot", ["to": joiner, "kind": "\(kind)"])
+        beganMs = EventLoop.nowMs()
         replica = server.host.copied
         replica?.isCopied = true
         var options = SnapshotSourceOptions(directory: context.directory.path, login: ServerLogin(target))
@@ -123,6 +126,7 @@ extension StreamHash: StreamDigest {}
     }
 
     private func finish(_ summary: SnapshotSummary) {
+        context.measures.snapshotsGiven.add(microseconds: (EventLoop.nowMs() - beganMs) * 1000)
         context.log.notice("snapshot given", ["to": joiner, "bytes": "\(bytes)", "position": "\(summary.position)"])
         close()
         over(.success(Frame.SnapshotDone(bytes: summary.bytes, digest: summary.digest, position: summary.position)))
@@ -158,6 +162,7 @@ extension StreamHash: StreamDigest {}
 
     package func fail(_ why: String) {
         guard !isOver else { return }
+        context.measures.snapshotsFailed += 1
         context.log.error("a snapshot could not be given", ["to": joiner, "why": why])
         close()
         refuse(LinkRefusal(.snapshotFailed, String(why.prefix(Self.wordsMax))))

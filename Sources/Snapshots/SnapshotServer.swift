@@ -54,12 +54,9 @@ package import Replication
         tellQueue()
     }
 
-    package var statusRows: [[String?]] {
-        let current = queue.current.flatMap { givings[$0] }
-        return [
-            ["snapshot.serving", current.map { "\($0.bytes) bytes to \($0.joiner)" } ?? "none"], ["snapshot.waiting", "\(queue.waiting.count)"],
-        ]
-    }
+    /// How far the one is that it gives now.
+    package var progress: String? { queue.current.flatMap { givings[$0] }.map { "\($0.bytes) bytes to \($0.joiner)" } }
+    package var statusRows: [[String?]] { [["snapshot.serving", progress ?? "none"], ["snapshot.waiting", "\(queue.waiting.count)"]] }
 
     /// Breaks all of them off; why.
     package func close(_ why: String) {

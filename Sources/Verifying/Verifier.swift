@@ -56,7 +56,11 @@ package import Verification
 
     package func keep(_ new: KnownDifferences) {
         guard new != known else { return }
+        let before = words
         known = new
+        if words != before {
+            context.log.record(words == nil ? "the nodes differ no more" : "a difference was found", ["what": words ?? before ?? "-"])
+        }
         do throws(SystemError) { try TextFile.replaceChecked(path, with: new.text) } catch {
             context.log.warning("what differs between the nodes could not be stored", ["why": "\(error)"])
         }
@@ -99,9 +103,12 @@ package import Verification
         if self.worker === worker { self.worker = nil }
     }
 
+    /// How far the one is that this node drives.
+    package var progress: String? { run?.progress }
+
     package var statusRows: [[String?]] {
         var rows: [[String?]] = []
-        if let words = run?.progress ?? last { rows.append(["verify", words]) }
+        if let words = progress ?? last { rows.append(["verify", words]) }
         if worker != nil, run == nil { rows.append(["verify.read_by", "another node, which compares this one with the master"]) }
         return rows
     }

@@ -23,6 +23,7 @@ import Verification
     private var finished = 0
     private var current = "-"
     private var rows = 0
+    private let beganMs = EventLoop.nowMs()
     private var loggedMs = EventLoop.nowMs()
     private var tries: [TableName: Int] = [:]
     /// They differed in one snapshot; a second one decides.
@@ -75,7 +76,7 @@ import Verification
         guard let done else { return }
         self.done = nil
         outcome.position = snapshots.position
-        context.log.record("verified", ["result": outcome.words], isAnybodys: true)
+        context.log.record("verified", ["result": outcome.words, "took_ms": "\(EventLoop.nowMs() - beganMs)"], isAnybodys: true)
         done(outcome)
     }
 

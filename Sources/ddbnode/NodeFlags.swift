@@ -17,6 +17,11 @@ struct NodeFlags: ParsableArguments {
             "Where drivers and the mariadb client connect, or off (default: 127.0.0.1, the node's port + 100).", valueName: "host:port"))
     var mysqlListen: String?
 
+    @Option(
+        help: ArgumentHelp("Where probes, metrics and the dashboard are, or off (default: 127.0.0.1, the node's port + 200).", valueName: "host:port")
+    )
+    var httpListen: String?
+
     @Option(help: ArgumentHelp("The node's folder.", valueName: "dir"))
     var data: String?
 
@@ -35,6 +40,7 @@ struct NodeFlags: ParsableArguments {
         flags.master = master
         flags.listen = listen
         flags.mysqlListen = mysqlListen
+        flags.httpListen = httpListen
         flags.data = data
         flags.id = id
         flags.logLevel = logLevel

@@ -12,6 +12,8 @@ private let allowed: [String: Set<String>] = [
     "Replication": ["ClusterModel", "BinlogFormat"],
     "Failover": ["ClusterModel"],
     "Verification": ["ClusterModel"],
+    "HTTPProtocol": [],
+    "Telemetry": ["ClusterModel", "LineProtocol", "Failover"],
     // Edge: each wraps one thing of the outside world.
     "SystemIO": ["Glibc"],
     "NodeConfig": ["ClusterModel", "SystemIO", "Glibc"],
@@ -26,12 +28,13 @@ private let allowed: [String: Set<String>] = [
         "ClusterModel", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "EventLoop", "Digests", "CSystem", "Dispatch", "Glibc",
     ],
     "NodeCore": [
-        "SystemIO",
+        "SystemIO", "Telemetry",
         "ClusterModel", "LineProtocol", "Replication", "Failover", "NodeConfig", "TLS", "EventLoop", "Digests", "MariaDBConnector", "MariaDBServer",
         "StatementGate", "CSystem", "Dispatch", "Glibc", "NodeLogging", "NodeStorage", "Synchronization",
     ],
     "Peering": [
-        "SystemIO", "ClusterModel", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests", "NodeLogging", "NodeStorage", "NodeCore",
+        "SystemIO", "Telemetry", "ClusterModel", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests", "NodeLogging", "NodeStorage",
+        "NodeCore",
     ],
     "Verifying": [
         "SystemIO",
@@ -39,24 +42,24 @@ private let allowed: [String: Set<String>] = [
         "NodeStorage", "NodeCore", "Peering", "Replication",
     ],
     "Snapshots": [
-        "SystemIO",
+        "SystemIO", "Telemetry",
         "ClusterModel", "Dispatch", "LineProtocol", "Verification", "Replication", "NodeConfig", "EventLoop", "Digests", "MariaDBConnector",
         "MariaDBServer",
         "NodeLogging", "NodeStorage", "NodeCore", "Peering",
     ],
     "Following": [
-        "SystemIO",
+        "SystemIO", "Telemetry",
         "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "StatementGate", "NodeConfig", "EventLoop",
         "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Verifying", "Dispatch", "Glibc",
     ],
     "Leading": [
-        "SystemIO",
+        "SystemIO", "Telemetry",
         "DequeModule",
         "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests",
         "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Following", "Dispatch", "Glibc",
     ],
     "Sessions": [
-        "SystemIO",
+        "SystemIO", "Telemetry",
         "DequeModule",
         "ClusterModel", "BinlogFormat", "MySQLProtocol", "CSystem", "LineProtocol", "StatementGate", "Failover", "Verification", "NodeConfig",
         "TLS", "EventLoop", "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Verifying", "Glibc", "Synchronization",
@@ -70,8 +73,16 @@ private let allowed: [String: Set<String>] = [
         "NodeLogging", "Sessions", "StatementGate",
         "DequeModule",
     ],
+    "Observing": [
+        "ClusterModel", "Failover", "Replication", "Telemetry", "NodeConfig", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeLogging",
+        "NodeStorage", "NodeCore", "Peering", "Sessions", "Synchronization",
+    ],
+    "HTTPFrontEnd": [
+        "SystemIO", "ClusterModel", "LineProtocol", "MySQLProtocol", "HTTPProtocol", "Telemetry", "NodeConfig", "EventLoop", "TLS",
+        "MariaDBConnector", "Sessions", "Observing",
+    ],
     "NodeRuntime": [
-        "SystemIO",
+        "SystemIO", "Telemetry", "Observing", "HTTPFrontEnd",
         "ClusterModel", "LineProtocol", "StatementGate", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "Verification", "NodeConfig",
         "NodeStorage", "NodeLogging", "NodeCore", "Peering", "Verifying", "Snapshots", "Following", "Leading", "Sessions", "TextFrontEnd",
         "MySQLFrontEnd",

@@ -30,7 +30,8 @@ extension WholeClusters {
         ]
 
         private static let changing = [
-            ".switchover", ".switchover 99", ".remove 99", ".promote", ".promote force", ".rebuild", ".shutdown", ".events",
+            ".switchover", ".switchover 99", ".remove 99", ".promote", ".promote force", ".rebuild", ".shutdown", ".events", ".restart", ".reload",
+            ".pause", ".resume", ".digests", ".sessions",
         ]
 
         /// Who may say a command, where clients have accounts.
@@ -38,8 +39,9 @@ extension WholeClusters {
 
         private static let sayers: [String: Sayer] = [
             ".remove": .operators, ".switchover": .operators, ".promote": .operators, ".rebuild": .operators, ".shutdown": .operators,
-            ".events": .operators,
-            ".verify": .readers, ".whoami": .clients,
+            ".events": .operators, ".restart": .operators, ".reload": .operators, ".pause": .operators, ".resume": .operators, ".digests": .operators,
+            ".sessions": .operators,
+            ".verify": .readers, ".whoami": .clients, ".kill": .clients,
             ".role": .clients, ".status": .clients, ".nodes": .clients, ".format": .clients, ".wait": .clients, ".sql": .clients, ".reset": .clients,
             ".consistency": .clients, ".max-staleness": .clients, ".id": .clients, ".outcome": .clients,
             ".ping": .anybody, ".auth": .anybody, ".help": .anybody, ".quit": .anybody,

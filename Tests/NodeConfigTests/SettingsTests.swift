@@ -160,7 +160,7 @@ import Testing
     }
 
     @Test func `what a reload can change is what can change without harm`() {
-        let wholeSections = ["limits", "session", "outcomes", "verify", "shutdown", "pool"]
+        let wholeSections = ["limits", "session", "outcomes", "verify", "shutdown", "pool", "events"]
         let single = [
             "log.level", "replication.ackTimeoutMs", "replication.heartbeatMs", "replication.peerTimeoutMs", "replication.journalBytesMax",
             "replication.sendBufferBytes",
@@ -168,7 +168,7 @@ import Testing
             "replication.binlogBytesMax", "replication.binlogKeepMs", "failover.mode", "failover.clientWaitMs", "failover.mayLoseWrites",
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
-            "cluster.formerSecretFile",
+            "cluster.formerSecretFile", "log.slowMs",
         ]
         for key in SettingKey.all {
             let section = String(key.path.prefix { $0 != "." })

@@ -116,6 +116,11 @@ import Verifying
     func promote(force: Bool, done: @escaping ClientHost.Done) { done(.success([])) }
     func switchOver(to id: NodeID?, done: @escaping ClientHost.Done) { done(.success([])) }
     func shutDown() {}
+    func restart() -> Result<[ReplyField], ReplyError> { .success([]) }
+    func reloadSettings() -> Result<[ReplyField], ReplyError> { .success([]) }
+    func pause(_ isPaused: Bool, done: @escaping ClientHost.Done) { done(.success([])) }
+    func digests(_ done: @escaping ClientHost.Rows) { done([]) }
+    func sessions(_ done: @escaping ClientHost.Rows) { done([]) }
     func verify(_ scope: VerifyScope, for session: UInt64, done: @escaping @LoopActor @Sendable (Result<VerifyOutcome, ReplyError>) -> Void) {
         done(.failure(ReplyError(.verifyRunning, "another")))
     }

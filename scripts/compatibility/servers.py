@@ -80,7 +80,7 @@ class Servers:
         for number, (port, drivers) in enumerate(nodes, 1):
             role = {"role": "master"} if number == 1 else {"role": "slave", "master": f"127.0.0.1:{ports[1]}"}
             settings = {**role, "id": number, "listen": f"127.0.0.1:{port}", "mysql": {"listen": f"127.0.0.1:{drivers}"}, "authentication": "accounts",
-                        "data": str(self.home / f"node{number}")}
+                        "http": {"listen": "off"}, "data": str(self.home / f"node{number}")}
             if number == 1 and self.files:
                 settings["session"] = {"files": True}
             file = self.home / f"node{number}.json"

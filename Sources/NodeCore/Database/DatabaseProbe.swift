@@ -15,6 +15,7 @@ package import MariaDBConnector
     private var timer: TimerID?
     private var isUp = false
     private var isAnswered = true
+    private var askedMs = 0
     private var isLooking = false
     private var freeBytes: UInt64?
 
@@ -36,6 +37,9 @@ package import MariaDBConnector
 
     /// What is wrong with a database that is up; nil: nothing.
     package var trouble: DatabaseFitness.Trouble? { isUp ? fitness.trouble : nil }
+
+    /// For so long the last question has had no answer.
+    package var silentMs: Int { isAnswered ? 0 : EventLoop.nowMs() - askedMs }
 
     /// Follows the database; nil: it is down.
     package func use(_ target: DatabaseTarget?) {
@@ -59,7 +63,7 @@ package import MariaDBConnector
 
     private func ask() {
         guard isUp, isAnswered else { return }
-        isAnswered = false
+        (isAnswered, askedMs) = (false, EventLoop.nowMs())
         connection.query("DO 0") { [weak self] _ in self?.isAnswered = true }
     }
 

@@ -65,6 +65,7 @@ import TLS
     private var isStopped = false
     /// Of a server that does not take connections yet.
     private var startingPID: Int32?
+    package private(set) var crashes = 0
     private let remake: (@LoopActor (NodeDatabase, ServerStart) -> PrivateServer)?
     private var serverStart: ServerStart?
     private var replacement: Replacement?
@@ -223,6 +224,7 @@ import TLS
                     "how": exit.words, "restart_ms": exit.restartInMs.map { "\($0)" } ?? "-", "failures": "\(exit.failuresInARow)",
                     "log": exit.lastLogLines.suffix(3).joined(separator: " | "),
                 ])
+            crashes += 1
             // What the server logs may hold SQL.
             AuditLog.node.add("database died", [("how", exit.words)])
             self.event(.down("it \(exit.words)" + (exit.restartInMs == nil ? "" : "; it is started again")))

@@ -129,9 +129,9 @@ import SystemIO
             return end(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
         }
         let list = away.map { "\($0)" }.joined(separator: ",")
-        node.log.warning(
+        node.log.record(
             "made master by an operator without the others",
-            ["without": list, "keeps": node.logEndWords, "lost": isSafe ? "nothing" : "what was acknowledged beyond it, if anything"])
+            ["without": list, "keeps": node.logEndWords, "lost": isSafe ? "nothing" : "what was acknowledged beyond it, if anything"], as: .warning)
         notes = [.text("without", list), .text("keeps", node.logEndWords)] + (isSafe ? [] : [.text("lost", "what-was-beyond")])
         node.elections.leadByForce()
         waitUntilServing()

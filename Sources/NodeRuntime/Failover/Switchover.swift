@@ -5,6 +5,7 @@ import Leading
 import LineProtocol
 import MariaDBConnector
 import NodeConfig
+import NodeCore
 import NodeLogging
 import NodeStorage
 import Peering
@@ -54,7 +55,7 @@ import Sessions
             self.open = open
             if !self.hasHandedOver, open.isEmpty, self.node.master?.hasEverything(self.target.id) ?? false {
                 self.hasHandedOver = true
-                self.node.elections.handOver(to: self.target.id)
+                self.node.elections.handOver(to: self.target.id, waitedMs: EventLoop.nowMs() - self.beganMs, trouble: self.node.probe.trouble?.words)
             }
             self.node.loop.after(milliseconds: Self.tickMs) { [weak self] in self?.tick() }
         }

@@ -43,14 +43,14 @@ import Replication
     /// To be called every half second.
     func look() {
         guard let trouble else { return recovered() }
-        if lastState != trouble.state { node.log.error("the database can't do its work", ["why": trouble.words]) }
+        if lastState != trouble.state { node.log.record("the database can't do its work", ["why": trouble.words], as: .error) }
         lastState = trouble.state
-        guard let master = node.master, node.electsByItself, node.change == nil, isDue else { return }
+        guard let master = node.master, node.electsByItself, !node.isPaused, node.change == nil, isDue else { return }
         guard let heir = master.heir else { return refuse("no slave that has everything can do it either; .nodes tells their states") }
         triedMs = EventLoop.nowMs()
         if trouble.canWait, !hasAsked, node.role == .master { return ask(heir) }
         node.log.record("handing over to a node whose database works", ["to": "\(heir.id)@\(heir.address)", "why": trouble.words], as: .warning)
-        node.elections.handOver(to: heir.id)
+        node.elections.handOver(to: heir.id, waitedMs: node.probe.silentMs, trouble: trouble.words)
     }
 
     private var isDue: Bool { triedMs.map { EventLoop.nowMs() - $0 >= Self.againMs } ?? true }
@@ -66,7 +66,7 @@ import Replication
     }
 
     private func recovered() {
-        if lastState != nil { node.log.notice("the database does its work again") }
+        if lastState != nil { node.log.record("the database does its work again") }
         (lastState, triedMs, lastRefusal) = (nil, nil, nil)
         hasAsked = false
     }

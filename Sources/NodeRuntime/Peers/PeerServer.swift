@@ -1,13 +1,17 @@
 import ClusterModel
 import Digests
 import EventLoop
+import Failover
 import NodeConfig
 import NodeCore
 import NodeLogging
+import NodeStorage
+import Observing
 import Peering
 import Replication
 import Sessions
 import Snapshots
+import Telemetry
 import Verification
 import Verifying
 
@@ -85,6 +89,9 @@ import Verifying
             return say(rows.isEmpty ? .requestFailed([]) : .response(rows))
         }
         if let kill = SessionKill(fields) { return node.clients.perform(kill) { [weak self] in self?.say(.response([[$0.rawValue]])) } }
+        if let inquiry = Inquiry(fields), let peer = link.peer, node.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) {
+            return node.observer.answer(inquiry, of: "\(peer.id)") { [weak self] in self?.say($0.map { .response($0) } ?? .requestFailed([])) }
+        }
         guard let request = VerifyRequest(fields) else {
             return say(.requestFailed(VerifyProblem.failed("this version does not know that request").fields))
         }

@@ -37,6 +37,8 @@ package import Replication
     package var grew: (@LoopActor () -> Void)?
     /// More of it is durable.
     package var becameDurable: (@LoopActor () -> Void)?
+    /// A sync took so many nanoseconds.
+    package var synced: (@LoopActor (UInt64) -> Void)?
     /// There is room again: something was written, be it only a part of a transaction, or purged.
     package var drained: (@LoopActor () -> Void)?
     /// A write failed: what was not durable is gone from the journal and must be sent again.
@@ -169,7 +171,10 @@ package import Replication
         isWriting = false
         // A sync that failed meanwhile has forgotten what waited.
         pendingBytes = max(0, pendingBytes - written.bytes)
-        if let took = written.syncNs { pace.synced(in: took) }
+        if let took = written.syncNs {
+            pace.synced(in: took)
+            synced?(took)
+        }
         changed(written.problem, written.state)
         syncLater()
         writeNext()
@@ -195,7 +200,8 @@ package import Replication
         isSyncing = true
         loop.after(milliseconds: max(0, lastSyncMs + Self.syncEveryMs - EventLoop.nowMs())) { [self] in
             lastSyncMs = EventLoop.nowMs()
-            onQueue({ (problem: $0.makeDurable(), state: $0.state) }) { [self] in
+            onQueue({ (beganNs: EventLoop.now(), problem: $0.makeDurable(), state: $0.state, endedNs: EventLoop.now()) }) { [self] in
+                synced?($0.endedNs - $0.beganNs)
                 isSyncing = false
                 changed($0.problem, $0.state)
                 syncLater()

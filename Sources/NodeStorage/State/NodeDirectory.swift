@@ -164,6 +164,8 @@ package import SystemIO
     /// On disk once the journal's mark is.
     package func keepMarksJournal() throws(SystemError) { if !state.marksJournal { try keep { $0.marksJournal = true } } }
 
+    package func keep(pausedFor master: NodeID?) throws(SystemError) { if state.pausedFor != master { try keep { $0.pausedFor = master } } }
+
     package func keepRemoved(_ isRemoved: Bool) throws(SystemError) { try keep { $0.isRemoved = isRemoved } }
 
     /// The list of members is there, and must be from now on.

@@ -33,6 +33,8 @@ extension NodeDirectory {
         package var isRemoved = false
         /// What it wrote as master is not the cluster's: until its log is the start of another master's, it neither votes nor stands.
         package var gaveWay = false
+        /// An operator has paused failover: none but this master stands for election unasked.
+        package var pausedFor: NodeID?
         /// A witness's: for whom it may vote.
         package var inSync: InSyncRecord?
     }
@@ -53,7 +55,7 @@ extension NodeDirectory.State {
             hardState.votedFor.map { "vote=\($0)" }, wrote ? "wrote=yes" : nil, readAhead ? "ahead=yes" : nil,
             othersMayElect ? "elects=yes" : nil,
             unsettled.map { "unsettled=\($0)" }, marksJournal ? "mark=yes" : nil, isListed ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil,
-            gaveWay ? "gaveway=yes" : nil, inSync.map { "insync=\($0.text)" },
+            gaveWay ? "gaveway=yes" : nil, inSync.map { "insync=\($0.text)" }, pausedFor.map { "paused=\($0)" },
         ]
         return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(cluster)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
     }
@@ -95,6 +97,7 @@ extension NodeDirectory.State {
         isListed = try flag("listed")
         isRemoved = try flag("removed")
         gaveWay = try flag("gaveway")
+        pausedFor = try value("paused") { NodeID($0) }
         inSync = try value("insync") { InSyncRecord(text: String($0)) }
     }
 }

@@ -25,6 +25,7 @@ package import Verifying
 /// What clients' sessions ask of their node. It is on a loop of its own, so each answer comes later: see `ClientService.ask`.
 @LoopActor package protocol ClientHost: AnyObject, Sendable {
     typealias Done = @LoopActor @Sendable (Result<[ReplyField], ReplyError>) -> Void
+    typealias Rows = @LoopActor @Sendable ([[String?]]) -> Void
 
     /// Has all loops told what the node is now, where that has changed.
     func tellClients()
@@ -59,6 +60,13 @@ package import Verifying
     func switchOver(to id: NodeID?, done: @escaping Done)
     /// Ends the node, as an operator wants it.
     func shutDown()
+    func restart() -> Result<[ReplyField], ReplyError>
+    func reloadSettings() -> Result<[ReplyField], ReplyError>
+    /// Of automatic failover, on all nodes.
+    func pause(_ isPaused: Bool, done: @escaping Done)
+    /// Of all nodes.
+    func digests(_ done: @escaping Rows)
+    func sessions(_ done: @escaping Rows)
     /// Begins to compare for that session; `done` hears that another one is under way, or what came of it.
     func verify(_ scope: VerifyScope, for session: UInt64, done: @escaping @LoopActor @Sendable (Result<VerifyOutcome, ReplyError>) -> Void)
     func cancelVerify(for session: UInt64)

@@ -8,6 +8,7 @@ package import SystemIO
 /// Threads for loops that serve clients.
 @LoopActor package struct ClientThreads {
     let all: [(LoopExecutor, EventLoop)]
+    let http: (LoopExecutor, EventLoop)
 
     package init(_ settings: NodeSettings) throws(SystemError) {
         var all: [(LoopExecutor, EventLoop)] = []
@@ -16,6 +17,8 @@ package import SystemIO
             all.append((executor, try executor.makeLoop()))
         }
         self.all = all
+        let executor = LoopExecutor("ddbnode.http")
+        http = (executor, try executor.makeLoop())
     }
 }
 
@@ -24,12 +27,13 @@ package actor ClientLoop {
     private nonisolated let executor: LoopExecutor
     package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
     package private(set) var service: ClientService?
+    nonisolated let meter = LoopMeter()
 
     /// Runs on that executor, which has a loop already or is to get one.
     init(_ executor: LoopExecutor) { self.executor = executor }
 
     func begin(_ loop: sending EventLoop, _ common: ClientsInCommon, for host: any ClientHost, _ node: NodeFacts, log: NodeLog) {
-        service = ClientService(loop, common, for: host, node, log: log)
+        service = ClientService(loop, common, for: host, node, log: log, meter: meter)
     }
 
     /// Runs `body` here, in a turn of the loop; in the order in which it is given.

@@ -6,6 +6,7 @@ import NodeConfig
 package import NodeCore
 import NodeLogging
 import TLS
+import Telemetry
 
 /// The node's side of the loops that serve clients: spreads connections over them, and tells them what the node is and how its database is reached.
 ///
@@ -20,6 +21,8 @@ import TLS
     private let clients: [ClientLoop]
     /// For those who look after the node, on its own loop: however busy clients keep theirs.
     private let operators: ClientLoop
+    /// Busy clients hold up no probe, and a flood of requests no client and no election.
+    private let http: ClientLoop
     package let rights: RightsWatch
     private let views: SessionViews
     package let logins: LoginQueue
@@ -48,18 +51,23 @@ import TLS
         nonisolated(unsafe) let own = context.loop
         let (common, told, log) = (common, told, context.log)
         operators.assumeIsolated { $0.begin(own, common, for: host, told, log: log) }
-        clients = threads.all.map { executor, loop in
+        func begin(_ executor: LoopExecutor, _ loop: EventLoop) -> ClientLoop {
             let new = ClientLoop(executor)
             // Nobody else has it.
             nonisolated(unsafe) let made = loop
             executor.post { new.assumeIsolated { $0.begin(made, common, for: host, told, log: log) } }
             return new
         }
+        clients = threads.all.map { begin($0, $1) }
+        http = begin(threads.http.0, threads.http.1)
         context.control.besides = [context.positions, rights.connection]
         lookLater()
     }
 
-    private var all: [ClientLoop] { clients + [operators] }
+    private var all: [ClientLoop] { clients + [operators, http] }
+    package var meters: [(name: String, meter: LoopMeter)] {
+        [("node", operators.meter), ("http", http.meter)] + clients.enumerated().map { ("clients-\($0 + 1)", $1.meter) }
+    }
     package var count: Int { clients.count }
 
     // MARK: Connections
@@ -72,6 +80,7 @@ import TLS
 
     /// The same for somebody who looks after the node.
     package func serveOperator(_ body: @escaping @Sendable (ClientService) -> Void) { operators.post(body) }
+    package func serveHTTP(_ body: @escaping @Sendable (ClientService) -> Void) { http.post(body) }
 
     // MARK: Telling
 
@@ -185,6 +194,21 @@ import TLS
 
     package func perform(_ kill: SessionKill, done: @escaping @LoopActor (SessionKill.Outcome) -> Void) {
         gather({ $0.perform(kill) }) { done($0.max() ?? .unknown) }
+    }
+
+    /// Of `SessionRow.columns`; put together beside the loops that others wait for, as the next.
+    package func sessions(_ done: @escaping ClientHost.Rows) {
+        gather({ $0.sessions.values.map(\.row) }) { [http] found in
+            http.post { $0.list(found.flatMap { $0 }) { rows in LoopActor.post { done(rows) } } }
+        }
+    }
+
+    /// Of `DigestTable.columns`.
+    package func digests(most: Int, _ done: @escaping ClientHost.Rows) {
+        http.post { [all] _ in
+            let rows = all.reduce(into: DigestTable()) { $0.add($1.meter.digests) }.rows(most: most)
+            LoopActor.post { done(rows) }
+        }
     }
 
     /// Lets running requests finish, within the limit; `done` is called once all clients are gone.

@@ -69,6 +69,7 @@ final class NodeProcess: ReachedDatabase {
         if let master { members.append("\"master\": \"127.0.0.1:\(master)\"") }
         // No port besides: it might be another node's, which is stopped for a moment.
         if role != "witness", settings["mysql"] == nil { members.append("\"mysql\": {\"listen\": \"off\", \"socket\": \"\(driverSocket)\"}") }
+        if settings["http"] == nil { members.append(#""http": {"listen": "off"}"#) }
         members += settings.sorted { $0.key < $1.key }.map { "\"\($0.key)\": \($0.value)" }
         try Processes.write("{\n" + members.joined(separator: ",\n") + "\n}\n", to: configuration)
     }

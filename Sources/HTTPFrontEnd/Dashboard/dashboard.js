@@ -1,0 +1,206 @@
+"use strict";
+// What nodes tell gets into the page as text alone: names of tables and users are anybody's to choose.
+
+const HOUR = 3600000, SILENT_MS = 1500, AGAIN_MS = 2000;
+const SIGNS = {well: "✓", warning: "▲", critical: "✕"};
+const ROLES = {leader: "master", replica: "slave"};
+const DASHES = ["none", "7 3", "2 3", "9 3 2 3"];
+// Parts of an incident that another event tells as a whole.
+const STEPS = ["receiving from the master", "serving as master", "changing the master"];
+// A sample is [time, its length in ms, statements, transactions, p99 in µs, lag in ms].
+const PLOTS = [
+  ["Statements a second, by the node that clients asked", s => s[2] * 1000 / s[1], count],
+  ["Transactions applied a second", s => s[3] === null ? null : s[3] * 1000 / s[1], count],
+  ["Latency of statements, p99", s => s[4] === null ? null : s[4] / 1000, duration],
+  ["Lag behind the master", s => s[5], duration],
+];
+
+let cluster = null, events = [], heardAt = Date.now(), source = null, limited = "";
+const samples = new Map(), digests = new Map();
+
+// MARK: Words
+
+function count(n) { return n >= 10000 ? `${+(n / 1000).toPrecision(3)} k` : `${n >= 10 ? Math.round(n) : +n.toFixed(1)}`; }
+function duration(ms) { return ms >= 120000 ? `${Math.round(ms / 60000)} min` : ms >= 1000 ? `${+(ms / 1000).toPrecision(3)} s` : `${+ms.toPrecision(3)} ms`; }
+function clock(time) {
+  const date = new Date(time), day = date.toDateString() === new Date().toDateString() ? "" : date.toLocaleDateString() + " ";
+  return day + date.toTimeString().slice(0, 8);
+}
+const isChange = event => event.event === "failover" || event.event === "switchover";
+
+// MARK: Elements
+
+const byID = id => document.getElementById(id);
+function make(tag, attributes, ...children) {
+  const isDrawn = ["svg", "path", "line", "text"].includes(tag);
+  const element = isDrawn ? document.createElementNS("http://www.w3.org/2000/svg", tag) : document.createElement(tag);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  element.append(...children.flat(2).filter(Boolean));
+  return element;
+}
+
+// Changes only what differs, so that focus, selections and screen readers are left alone.
+function patch(old, next) {
+  const wanted = [...next.childNodes];
+  wanted.forEach((child, index) => {
+    const there = old.childNodes[index];
+    if (!there) old.append(child);
+    else if (there.cloneNode().isEqualNode(child.cloneNode())) patch(there, child);
+    else there.replaceWith(child);
+  });
+  while (old.childNodes.length > wanted.length) old.lastChild.remove();
+}
+function show(id, ...children) { patch(byID(id), make("div", {}, ...children)); }
+function link(node) { return /^https?:\/\//.test(node.api_url) ? make("a", {href: node.api_url}, `Node ${node.name}`) : `Node ${node.name}`; }
+
+// MARK: The cluster
+
+function showVerdict(level, words) {
+  byID("banner").className = `card ${level}`;
+  show("verdict", `${SIGNS[level]} ${words}`);
+  document.title = `${SIGNS[level]} ${cluster?.scope ?? "ddbnode"}: ${words}`;
+}
+
+function showCluster() {
+  document.body.classList.remove("stale");
+  showVerdict(cluster.level, cluster.verdict);
+  show("title", `ddbnode · ${cluster.scope}`);
+  show("source", `as node ${cluster.told_by} sees it · ${clock(heardAt)}`);
+  show("problems", cluster.members.filter(node => node.problem).map(node => make("p", {}, make("b", {}, `Node ${node.name} ${node.problem}.`))));
+  show("limited", limited);
+  show("nodes", cluster.members.map(card));
+  const last = events.findLast(isChange), ago = last && Math.max(1000, Date.now() - Date.parse(last.time));
+  show("change", last && `Last change of master at ${clock(last.time)} (${duration(ago - ago % 1000)} ago), ${last.summary}.`);
+}
+
+function showSilence() {
+  document.body.classList.add("stale");
+  showVerdict("critical", `${cluster ? `Node ${cluster.told_by}` : "The node"}, which serves this page, does not answer.`);
+  const others = cluster?.members.filter(node => node.name != cluster.told_by && node.api_url) ?? [];
+  show("problems", `All below is as it was at ${clock(heardAt)}. The others may be fine. `, others.map(node => [link(node), " "]));
+}
+
+function card(node) {
+  const level = !node.problem ? "well" : node.state === "unreachable" ? "critical" : "warning";
+  const master = cluster.members.find(other => other.role === "leader" && other.timeline === node.timeline);
+  const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows node ${master.name}` : "serves reads";
+  const facts = [["address", node.address], ["drivers", node.port && `${node.host}:${node.port}`], ["applied", node.applied],
+    ["clients", node.clients], ["lag", node.lag_ms == null ? null : duration(node.lag_ms)]];
+  return make("article", {class: `card ${level}`},
+    make("header", {}, make("h3", {}, link(node)), make("span", {class: `role ${node.role}`}, ROLES[node.role] ?? node.role)),
+    make("p", {class: "level"}, `${SIGNS[level]} ${node.problem ?? work}`),
+    make("dl", {}, facts.filter(fact => fact[1] != null).map(([name, value]) => [make("dt", {}, name), make("dd", {}, `${value}`)])),
+    node.progress ? make("p", {}, "↻ " + node.progress.replace(/(\d+) bytes/g, (_, bytes) => `${(bytes / 1048576).toFixed(1)} MiB`))
+      : node.problem && make("p", {class: "quiet"}, node.health));
+}
+
+// MARK: Plots
+
+function showPlots() {
+  const series = [...samples].sort((a, b) => a[0] - b[0]);
+  if (!series.length || document.hidden) return;
+  const end = Math.max(...series.map(([, all]) => all.at(-1)[0])), first = Math.min(...series.map(([, all]) => all[0][0]));
+  const start = end - Math.min(document.querySelector("[name=minutes]:checked").value * 60000, Math.max(60000, end - first));
+  const width = document.querySelector(".plot")?.getBoundingClientRect().width;
+  show("plots", PLOTS.map(plot => figure(plot, series, start, end, width || 300)));
+  if (width === undefined) showPlots();
+}
+
+function figure([title, value, words], series, start, end, width) {
+  const lines = series.map(([name, all]) => [name, all.filter(s => s[0] >= start).map(s => [s[0], value(s)])]);
+  const most = lines.flatMap(([, points]) => points).reduce((most, point) => Math.max(most, point[1]), 1);
+  const top = [1, 2, 4, 6, 10].map(step => step * 10 ** Math.floor(Math.log10(most))).find(step => step >= most);
+  const x = time => (52 + (time - start) / (end - start) * (width - 56)).toFixed(1), y = n => (110 - n / top * 92).toFixed(1);
+  const pen = name => ({stroke: `var(--s${(name - 1) % 4})`, "stroke-dasharray": DASHES[(name - 1) % 4]});
+  const path = points => points.map(([time, n], i) => {
+    const goesOn = i > 0 && points[i - 1][1] !== null && time - points[i - 1][0] < 5000;
+    return n === null ? "" : goesOn ? `L${x(time)} ${y(n)}` : `M${x(time) - 1} ${y(n)}h2`;
+  }).join("");
+  const now = points => points.length && end - points.at(-1)[0] < 5000 && points.at(-1)[1] !== null ? words(points.at(-1)[1]) : "–";
+  const changes = events.filter(isChange).map(event => [Date.parse(event.time), event.event]).filter(([time]) => time >= start && time <= end);
+  return make("figure", {class: "card"}, make("h3", {}, title),
+    make("svg", {class: "plot", role: "img", "aria-label": `${title}: at most ${words(most)}`},
+      [0, top / 2, top].map(n => [make("line", {x1: 52, x2: width, y1: y(n), y2: y(n), stroke: "var(--line)"}),
+        make("text", {x: 47, y: +y(n) + 4, "text-anchor": "end"}, words(n))]),
+      [[start, "start"], [(start + end) / 2, "middle"], [end, "end"]].map(([time, side]) => make("text", {x: x(time), y: 126, "text-anchor": side}, clock(time))),
+      changes.map(([time, name], i) => [make("line", {x1: x(time), x2: x(time), y1: 2, y2: 110, stroke: "var(--quiet)"}),
+        x(time) - (i ? x(changes[i - 1][0]) : 0) > 64 && make("text", {x: x(time) - 3, y: 11, "text-anchor": "end"}, name)]),
+      lines.map(([name, points]) => make("path", {d: path(points), ...pen(name)}))),
+    make("figcaption", {class: "legend"}, lines.map(([name, points]) =>
+      make("span", {}, make("svg", {width: 26, height: 8, "aria-hidden": true}, make("path", {d: "M0 4h22", ...pen(name)})), `node ${name}: ${now(points)}`))));
+}
+
+// MARK: Lists
+
+function showEvents() {
+  const shown = events.filter(event => byID("steps").checked || !STEPS.includes(event.event)).reverse();
+  show("events", shown.map(event => make("p", {}, make("time", {datetime: event.time}, clock(event.time)),
+    make("span", {class: "quiet"}, `on node ${event.node}`), make(isChange(event) ? "b" : "span", {}, event.summary))));
+}
+
+function showDigests() {
+  const rows = [...digests].flatMap(([node, rows]) => rows.map(row => [node, ...row])).sort((a, b) => b[5] - a[5]).slice(0, 15);
+  show("digests", rows.map(([node, , runs, errors, rows, total, p50, p95, p99, , , forwarded, text]) =>
+    make("tr", {}, [text, node, duration(+total), ...[runs, errors, rows].map(n => count(+n)), ...[p50, p95, p99].map(ms => duration(+ms)), count(+forwarded)]
+      .map(cell => make("td", {}, cell)))));
+}
+
+// MARK: The connection
+
+const place = path => new URL(path, location.origin + location.pathname);
+const takers = {
+  waiting() {},
+  cluster(data) { cluster = data; limited = ""; showCluster(); },
+  history(data) { events = data; showEvents(); },
+  digests({node, rows}) { digests.set(node, rows); showDigests(); },
+  samples({node, rows}) {
+    const fresh = rows.map(row => row.map(text => text === null ? null : +text));
+    samples.set(node, (samples.get(node) ?? []).filter(s => s[0] < fresh[0][0] && s[0] > fresh.at(-1)[0] - HOUR).concat(fresh));
+    if (fresh.length > 2) showPlots();
+  },
+};
+
+let openedAt = 0, isAsking = false, isRefused = false;
+function connect() {
+  source?.close();
+  source = new EventSource(place("live"));
+  openedAt = Date.now();
+  for (const [name, take] of Object.entries(takers)) source.addEventListener(name, message => { heardAt = Date.now(); take(JSON.parse(message.data)); });
+  source.onerror = () => {
+    if (source.readyState === EventSource.CLOSED) explain();
+    else if (!limited) showSilence();
+    source.close();
+  };
+}
+
+// An EventSource does not tell why it was turned away. Who is no operator is not asked for a password again and again.
+async function explain() {
+  isRefused = true;
+  try {
+    const answer = await fetch(place("live"));
+    isRefused = answer.status === 401 || answer.status === 403;
+    if (answer.ok) answer.body.cancel();
+    else limited = `Plots, events and statements are not up to date: ${(await answer.json()).error}`;
+  } catch { isRefused = false; }
+}
+
+// What anybody may know, also while the database that knows the accounts is down.
+async function askCluster() {
+  isAsking = true;
+  try {
+    cluster = await (await fetch(place("cluster"), {signal: AbortSignal.timeout(AGAIN_MS)})).json();
+    heardAt = Date.now();
+    showCluster();
+  } catch { showSilence(); }
+  setTimeout(() => isAsking = false, 750);
+}
+
+setInterval(() => {
+  const now = Date.now(), isOpen = source.readyState === EventSource.OPEN, silentMs = now - Math.max(heardAt, openedAt);
+  if (isOpen && silentMs > SILENT_MS) showSilence();
+  if (!isOpen && !isAsking) askCluster();
+  if (isOpen ? silentMs > 5 * AGAIN_MS : source.readyState === EventSource.CLOSED && !isRefused && now - openedAt > AGAIN_MS) connect();
+}, 200);
+setInterval(showPlots, 2000);
+for (const name of ["resize", "change", "visibilitychange"]) addEventListener(name, () => { showPlots(); showEvents(); });
+connect();

@@ -1,0 +1,24 @@
+import EventLoop
+package import Observing
+package import Sessions
+import SystemIO
+import TLS
+
+/// How connections of HTTP come in. They take no client's place, so a node that is full still answers its probes.
+package struct HTTPDoor {
+    let service: ClientService
+    let observer: Observer
+    let feed: LiveFeed
+
+    package init(_ service: ClientService, _ observer: Observer, _ feed: LiveFeed) {
+        (self.service, self.observer, self.feed) = (service, observer, feed)
+    }
+
+    package func accepted(_ descriptor: Int32) {
+        let channel = Channel(service.loop, descriptor)
+        channel.offer = { [service] in service.common.encryption.offer() }
+        let connection = HTTPConnection(service, channel) { HTTPExchange(self, $0, $1).begin() }
+        do throws(SystemError) { try channel.start(connection) } catch { return service.ranOut(of: .descriptors) }
+        connection.renewDeadline()
+    }
+}

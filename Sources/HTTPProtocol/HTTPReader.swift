@@ -1,0 +1,129 @@
+/// Why bytes are no request. Where the next one would begin is not known then, so the connection ends.
+package struct HTTPProblem: Error, Equatable {
+    package let status: HTTPStatus
+    package let words: String
+
+    init(_ status: HTTPStatus, _ words: String) { (self.status, self.words) = (status, words) }
+}
+
+/// Cuts a connection's bytes into requests. Whatever a proxy before it could read otherwise is refused. Source: RFC 9112.
+package struct HTTPReader {
+    package static let headBytesMax = 16 << 10
+    package static let bodyBytesMax = 4 << 10
+    private static let headersMax = 100
+
+    private var bytes: ArraySlice<UInt8> = []
+    /// So many are known not to end the head.
+    private var searched = 0
+    private var begun: (request: HTTPRequest, bodyBytes: Int)?
+
+    package init() {}
+
+    package mutating func append(_ new: some Sequence<UInt8>) {
+        if bytes.startIndex > 0 { bytes = Array(bytes)[...] }
+        bytes += new
+    }
+
+    /// Nil: none is whole yet.
+    package mutating func next() throws(HTTPProblem) -> HTTPRequest? {
+        if begun == nil, let head = try takeHead() {
+            let request = try Self.request(head)
+            begun = (request, try Self.bodyBytes(request.headers))
+        }
+        guard case (var request, let count)? = begun, bytes.count >= count else { return nil }
+        request.body = Array(bytes.prefix(count))
+        (bytes, begun) = (bytes.dropFirst(count), nil)
+        return request
+    }
+
+    /// Its lines, up to the empty one.
+    private mutating func takeHead() throws(HTTPProblem) -> [ArraySlice<UInt8>]? {
+        bytes = bytes.drop { $0 == .lineFeed || $0 == .carriageReturn }
+        let room = bytes.prefix(Self.headBytesMax)
+        if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.noHTTP }
+        for end in room.indices.dropFirst(searched) where room[end] == .lineFeed {
+            guard room[..<end].withoutReturn.last == .lineFeed else { continue }
+            (bytes, searched) = (bytes[(end + 1)...], 0)
+            return room[..<end].withoutReturn.split(separator: .lineFeed).map(\.withoutReturn)
+        }
+        searched = room.count
+        guard searched < Self.headBytesMax else { throw HTTPProblem(.headTooLarge, "the head is longer than \(Self.headBytesMax) bytes") }
+        return nil
+    }
+
+    private static let noHTTP = HTTPProblem(.badRequest, "this port speaks HTTP, and that is no request of it")
+
+    private static func request(_ lines: [ArraySlice<UInt8>]) throws(HTTPProblem) -> HTTPRequest {
+        let words = lines[0].split(separator: 0x20, omittingEmptySubsequences: false)
+        guard words.count == 3, words[0].isToken, words[2].starts(with: "HTTP/".utf8), lines[0].allSatisfy({ (0x20...0x7e).contains($0) })
+        else { throw noHTTP }
+        let isOld = words[2].text == "HTTP/1.0"
+        guard isOld || words[2].text == "HTTP/1.1" else { throw HTTPProblem(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1") }
+        let headers = try headers(lines.dropFirst())
+        let (path, query) = try target(words[1])
+        let closes = isOld || headers["connection"]?.lowercased().contains("close") ?? false
+        return HTTPRequest(method: words[0].text, path: path, query: query, headers: headers, keepsConnection: !closes)
+    }
+
+    private static func headers(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPProblem) -> [String: String] {
+        guard lines.count <= headersMax else { throw HTTPProblem(.headTooLarge, "the head has more than \(headersMax) lines") }
+        var headers: [String: String] = [:]
+        for line in lines {
+            guard let colon = line.firstIndex(of: UInt8(ascii: ":")), line[..<colon].isToken, line.allSatisfy({ $0 >= 0x20 || $0 == 0x09 }) else {
+                throw HTTPProblem(.badRequest, "a line of the head is no `name: value`")
+            }
+            var value = line[(colon + 1)...].drop { $0 <= 0x20 }
+            while let last = value.last, last <= 0x20 { value.removeLast() }
+            let name = line[..<colon].text.lowercased()
+            headers[name, default: ""] += headers[name] == nil ? value.text : "," + value.text
+        }
+        return headers
+    }
+
+    private static func bodyBytes(_ headers: [String: String]) throws(HTTPProblem) -> Int {
+        guard headers["transfer-encoding"] == nil else { throw HTTPProblem(.lengthRequired, "send the body whole, with Content-Length") }
+        guard let text = headers["content-length"] else { return 0 }
+        guard !text.isEmpty, text.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else {
+            throw HTTPProblem(.badRequest, "Content-Length is not one number")
+        }
+        guard let count = Int(text), count <= bodyBytesMax else { throw HTTPProblem(.bodyTooLarge, "the body is longer than \(bodyBytesMax) bytes") }
+        return count
+    }
+
+    private static func target(_ whole: ArraySlice<UInt8>) throws(HTTPProblem) -> (path: String, query: [String: String]) {
+        let scheme = ["http://", "https://"].first { whole.starts(with: $0.utf8) }
+        let target = scheme.map { whole.dropFirst($0.utf8.count).drop { !"/?".utf8.contains($0) } } ?? whole
+        let path = target.prefix { $0 != UInt8(ascii: "?") }
+        var query: [String: String] = [:]
+        for pair in target[path.endIndex...].dropFirst().split(separator: UInt8(ascii: "&")) {
+            let name = pair.prefix { $0 != UInt8(ascii: "=") }
+            query[try decoded(name)] = try decoded(pair[name.endIndex...].dropFirst())
+        }
+        return (path.isEmpty ? "/" : path.text, query)
+    }
+
+    private static func decoded(_ text: ArraySlice<UInt8>) throws(HTTPProblem) -> String {
+        var (rest, bytes) = (text, ArraySlice<UInt8>())
+        while var byte = rest.popFirst() {
+            if byte == UInt8(ascii: "%") {
+                guard rest.count >= 2, let value = UInt8(rest.prefix(2).text, radix: 16) else {
+                    throw HTTPProblem(.badRequest, "a % in the query has no two digits behind it")
+                }
+                (byte, rest) = (value, rest.dropFirst(2))
+            }
+            bytes.append(byte)
+        }
+        return bytes.text
+    }
+}
+
+extension UInt8 {
+    fileprivate static let lineFeed: UInt8 = 0x0a
+    fileprivate static let carriageReturn: UInt8 = 0x0d
+}
+
+extension ArraySlice<UInt8> {
+    fileprivate var text: String { String(decoding: self, as: UTF8.self) }
+    fileprivate var withoutReturn: Self { last == .carriageReturn ? dropLast() : self }
+    fileprivate var isToken: Bool { !isEmpty && allSatisfy { (0x21...0x7e).contains($0) && !#""(),/:;<=>?@[\]{}"#.utf8.contains($0) } }
+}

@@ -1,0 +1,114 @@
+import CSystem
+import ClusterModel
+import EventLoop
+import Glibc
+import HTTPFrontEnd
+import MySQLFrontEnd
+import NodeConfig
+import NodeCore
+import NodeLogging
+import Observing
+import Sessions
+import SystemIO
+
+/// Where the clients of one protocol connect, besides the node's own port.
+@LoopActor final class FrontListeners {
+    enum Front: String {
+        case mysql = "MySQL"
+        case http = "HTTP"
+
+        fileprivate var key: String { rawValue.lowercased() + ".listen" }
+        fileprivate var portOffset: UInt16 { self == .mysql ? MySQLSettings.portOffset : HTTPSettings.portOffset }
+    }
+
+    private let node: Node
+    private let front: Front
+    private var listeners: [Listener] = []
+    private(set) var addresses: [NodeAddress] = []
+
+    init(_ node: Node, _ front: Front) { (self.node, self.front) = (node, front) }
+
+    /// - Parameter port: where clients of the text protocol connect.
+    /// - Returns: what can't be listened on, where that was asked for.
+    func open(_ listening: Listening, socket: String? = nil, besides port: UInt16) -> String? {
+        switch listening {
+        case .off: break
+        case .automatic: if let address = openAutomatically(port) { addresses = [address] }
+        case .addresses(let wanted):
+            for address in wanted {
+                do throws(SystemError) { addresses.append(try listen(address)) } catch {
+                    let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with \(front.key)" : ""
+                    return "cannot listen on \(address) for \(front.rawValue) clients: \(error.reason)\(advice)"
+                }
+            }
+        }
+        do throws(SystemError) { if let socket { try listen(socket: socket) } } catch {
+            return "cannot listen on mysql.socket \(socket ?? ""): \(error.reason)"
+        }
+        let words = addresses.map(\.description) + (socket.map { [$0] } ?? [])
+        if !words.isEmpty { node.context.log.notice("listening for \(front.rawValue) clients", ["address": words.joined(separator: ", ")]) }
+        return nil
+    }
+
+    /// Nobody asked for it: a node whose port for it is taken does without.
+    private func openAutomatically(_ port: UInt16) -> NodeAddress? {
+        let (own, isTooLarge) = port.addingReportingOverflow(front.portOffset)
+        let advice = "set \(front.key) to another address, or to \"off\""
+        guard !isTooLarge else {
+            node.context.log.warning("there is no port for \(front.rawValue) clients \(front.portOffset) above this node's; \(advice)")
+            return nil
+        }
+        let address = NodeAddress(host: "127.0.0.1", port: own)
+        do throws(SystemError) { return try listen(address) } catch {
+            node.context.log.warning("\(front.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
+            return nil
+        }
+    }
+
+    private func listen(_ address: NodeAddress) throws(SystemError) -> NodeAddress {
+        let listener = try Listener(node.context.loop, host: address.host, port: address.port, accepted: accepted, exhausted: exhausted)
+        listeners.append(listener)
+        return NodeAddress(host: address.host, port: listener.port)
+    }
+
+    /// One that an earlier process left there is replaced, and nothing else.
+    private func listen(socket path: String) throws(SystemError) {
+        let (folder, name) = path.lastIndex(of: "/").map { (String(path[..<$0]), String(path[path.index(after: $0)...])) } ?? (".", path)
+        let place = folder.isEmpty ? "/" : folder
+        var status = stat()
+        if lstat(path, &status) == 0 {
+            guard status.st_mode & S_IFMT == S_IFSOCK else { throw SystemError("bind", EEXIST) }
+            let other = ddb_connect_in(place, name)
+            guard other < 0 else {
+                Glibc.close(other)
+                throw SystemError("bind", EADDRINUSE)
+            }
+        }
+        let listener = try Listener(node.context.loop, folder: place, name: name, accepted: accepted, exhausted: exhausted)
+        listeners.append(listener)
+        guard chmod(path, 0o777) == 0 else { throw SystemError("chmod") }
+    }
+
+    private func accepted(_ descriptor: Int32) {
+        guard node.clients.common.arrives(descriptor) else { return _ = Glibc.close(descriptor) }
+        switch front {
+        case .mysql:
+            node.clients.serve {
+                $0.common.arrived()
+                MySQLDoor($0).accepted(descriptor)
+            }
+        case .http:
+            node.clients.serveHTTP { [observer = node.observer, feed = node.feed] in
+                $0.common.arrived()
+                HTTPDoor($0, observer, feed).accepted(descriptor)
+            }
+        }
+    }
+
+    private func exhausted(_ error: SystemError) { node.clients.ranOut(of: .descriptors) }
+
+    func close() {
+        for listener in listeners { listener.close() }
+        listeners = []
+    }
+}

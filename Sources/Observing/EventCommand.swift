@@ -1,0 +1,45 @@
+import EventLoop
+import MariaDBServer
+import NodeConfig
+import NodeCore
+import NodeLogging
+import NodeStorage
+import Telemetry
+
+/// Runs `events.command` for each incident, in their order. Nothing waits for it.
+@LoopActor final class EventCommand {
+    private static let waitingMax = 100
+
+    private let context: NodeContext
+    /// The first one runs.
+    private var incidents: [Incident] = []
+
+    init(_ context: NodeContext) { self.context = context }
+
+    func add(_ incident: Incident) {
+        guard incidents.count <= Self.waitingMax else { return failed(incident, "\(Self.waitingMax) events wait for it already") }
+        incidents.append(incident)
+        if incidents.count == 1 { next() }
+    }
+
+    private func next() {
+        let (settings, folder) = (context.settings.events, context.directory.path)
+        guard let incident = incidents.first, !settings.command.isEmpty else { return incidents = [] }
+        let variables = ["DDBNODE_EVENT=\(incident.what)", "DDBNODE_NODE=\(incident.node)", "DDBNODE_SUMMARY=\(incident.summary)"]
+        BoundedCommand.run(
+            variables + settings.command, input: incident.document.bytes + [0x0a], in: folder, log: folder + "/events.log",
+            milliseconds: settings.timeoutMs
+        ) { [self] problem in
+            LoopActor.post { [self] in
+                if let problem { failed(incident, problem) }
+                incidents.removeFirst()
+                next()
+            }
+        }
+    }
+
+    private func failed(_ incident: Incident, _ why: String) {
+        context.measures.commandsFailed += 1
+        context.log.warning("events.command failed; what it printed is in events.log in the data folder", ["event": incident.what, "why": why])
+    }
+}

@@ -1,0 +1,63 @@
+/// One session, as `.sessions` tells it.
+package struct SessionRow: Sendable {
+    /// In the order in which they are listed.
+    enum State: Comparable { case running, inTransaction, replica, loggingIn, idle }
+
+    package static let columns = ["session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement"]
+    /// Of one node.
+    static let countMax = 1000
+    private static let textBytesMax = 256
+
+    let number: UInt32
+    let user: String?
+    let from: String
+    let database: String?
+    let connectedMs: Int
+    let state: State
+    let sinceMs: Int
+    /// Its connection to this node's database, by the server's number.
+    let connection: UInt?
+    /// Nil where it runs nothing, or the database knows.
+    let waitingFor: String?
+    let statement: MeasuredStatement?
+
+    /// What the database says of its busy connections: their numbers, what they do, and which one holds a row lock that they want.
+    static let question = """
+        SELECT p.ID, p.STATE, MIN(b.trx_mysql_thread_id) FROM information_schema.PROCESSLIST p \
+        LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID AND t.trx_state = 'LOCK WAIT' \
+        LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id \
+        LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_state <> 'LOCK WAIT' \
+        WHERE p.COMMAND IN ('Query', 'Execute', 'Bulk_execute') GROUP BY p.ID, p.STATE LIMIT \(countMax)
+        """
+
+    /// Of `columns`: the busy ones first, and of those the oldest.
+    /// - Parameter answer: to `question`; empty where none came.
+    static func table(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
+        let holders = Dictionary(sessions.compactMap { session in session.connection.map { ("\($0)", session.number) } }) { first, _ in first }
+        var waits: [UInt?: String] = [:]
+        for row in answer where row.count == 3 {
+            guard let connection = row[0].flatMap({ UInt($0) }) else { continue }
+            let lock = row[2].map { "a row lock of " + (holders[$0].map { "session \($0)" } ?? "database connection \($0)") }
+            waits[connection] = lock ?? row[1].map { $0.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \($0)" }
+        }
+        let told = sessions.sorted { ($0.state, $1.sinceMs) < ($1.state, $0.sinceMs) }.prefix(countMax).map { $0.row(waits[$0.connection]) }
+        guard sessions.count > countMax else { return told }
+        return told + [Array(repeating: nil, count: columns.count - 1) + ["(and \(sessions.count - countMax) more)"]]
+    }
+
+    private func row(_ inDatabase: String?) -> [String?] {
+        let word =
+            switch state {
+            case .running: "running"
+            case .inTransaction: "idle in transaction"
+            case .replica: "replica"
+            case .loggingIn: "logging in"
+            case .idle: "idle"
+            }
+        let wait = waitingFor ?? statement.map { _ in inDatabase ?? "the database" }
+        let texts: [String?] = [
+            "\(number)", user, from, database, "\(connectedMs)", word, "\(sinceMs)", wait, statement?.text(readBytesMax: 2 * Self.textBytesMax),
+        ]
+        return texts.map { $0.map { String(decoding: $0.utf8.prefix(Self.textBytesMax), as: UTF8.self) } }
+    }
+}

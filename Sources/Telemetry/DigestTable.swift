@@ -1,0 +1,72 @@
+/// Statements that differ in their values alone, counted together. Beyond `countMax` kinds, the half that took least time is forgotten.
+package struct DigestTable: Sendable {
+    package static let countMax = 1000
+    package static let columns = [
+        "digest", "count", "errors", "rows", "total_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms", "ran_here", "forwarded", "statement",
+    ]
+    private static let shapesMax = 8 * countMax
+
+    private struct Entry {
+        let text: String
+        var tally = StatementTally()
+    }
+
+    private var entries: [Entry] = []
+    private var placeOfText: [String: Int] = [:]
+    /// Lists of other lengths make other shapes of one text.
+    private var placeOfShape: [UInt64: Int] = [:]
+
+    package init() {}
+
+    /// - Parameter text: the statement without its values; asked for when the shape is new.
+    package mutating func add(_ run: StatementRun, shape: UInt64, text: () -> String) {
+        if let place = placeOfShape[shape] { return entries[place].tally.add(run) }
+        let text = text()
+        if entries.count >= Self.countMax, placeOfText[text] == nil { keepHeavier() }
+        if placeOfShape.count >= Self.shapesMax { placeOfShape = [:] }
+        let place = place(of: text)
+        placeOfShape[shape] = place
+        entries[place].tally.add(run)
+    }
+
+    /// Nothing is forgotten by this.
+    package mutating func add(_ other: DigestTable) {
+        guard !entries.isEmpty else { return self = other }
+        for entry in other.entries {
+            let place = place(of: entry.text)
+            entries[place].tally.add(entry.tally)
+        }
+    }
+
+    private mutating func place(of text: String) -> Int {
+        if let place = placeOfText[text] { return place }
+        placeOfText[text] = entries.count
+        entries.append(Entry(text: text))
+        return entries.count - 1
+    }
+
+    private mutating func keepHeavier() {
+        (entries, placeOfText, placeOfShape) = (heaviest(Self.countMax / 2), [:], [:])
+        for (place, entry) in entries.enumerated() { placeOfText[entry.text] = place }
+    }
+
+    private func heaviest(_ count: Int) -> [Entry] { Array(entries.sorted { $0.tally.durations.totalUs > $1.tally.durations.totalUs }.prefix(count)) }
+
+    /// Of `columns`, for those that took most time in all.
+    package func rows(most: Int) -> [[String?]] {
+        heaviest(most).map { entry in
+            let (tally, times) = (entry.tally, entry.tally.durations)
+            var row: [String?] = [Self.digest(of: entry.text), "\(times.count)", "\(tally.errors)", "\(tally.rows)"]
+            for time in [times.totalUs, times.percentile(50), times.percentile(95), times.percentile(99), times.longestUs] {
+                row.append(time?.inThousands)
+            }
+            return row + ["\(times.count - tally.forwarded)", "\(tally.forwarded)", entry.text]
+        }
+    }
+
+    /// The same on every node: FNV-1a of the text, in 16 digits.
+    package static func digest(of text: String) -> String {
+        let hash = text.utf8.reduce(UInt64(0xcbf2_9ce4_8422_2325)) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
+        return String(hash | 1 << 63, radix: 16)
+    }
+}

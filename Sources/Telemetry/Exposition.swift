@@ -1,0 +1,60 @@
+/// Metrics in Prometheus' text format, their names behind `ddbnode_`. Source: prometheus.io/docs/instrumenting/exposition_formats.
+package struct Exposition {
+    /// Of a histogram's buckets, those at 1, 2.5 and 5 of each decade from 100 µs to 100 s are told.
+    private static let told: [String?] = Durations.bounds.enumerated().map { index, bound in
+        [0, 4, 7].contains(index % 10) && (100...100_000_000).contains(bound) ? "le=\"\(number(Double(bound) / 1e6))\"} " : nil
+    }
+
+    package private(set) var text = ""
+
+    package init() { text.reserveCapacity(32 << 10) }
+
+    /// `name="value"`; what would need an escape is left out.
+    package static func label(_ name: String, _ value: String) -> String {
+        "\(name)=\"\(String(decoding: value.utf8.filter { $0 >= 0x20 && $0 != 0x22 && $0 != 0x5c }, as: UTF8.self))\""
+    }
+
+    /// - Parameter value: nil: it is not known, or not of this node's role.
+    package mutating func gauge(_ name: String, _ help: String, _ value: Int?) { gauges(name, help, value.map { [("", $0)] } ?? []) }
+    package mutating func flag(_ name: String, _ help: String, _ value: Bool?) { gauge(name, help, value.map { $0 ? 1 : 0 }) }
+
+    package mutating func gauge(_ name: String, _ help: String, milliseconds: Int?) {
+        family(name + "_seconds", "gauge", help, milliseconds.map { [("", $0.inThousands)] } ?? [])
+    }
+
+    package mutating func gauges(_ name: String, _ help: String, _ values: [(labels: String, value: Int)]) {
+        family(name, "gauge", help, values.map { ($0.labels, "\($0.value)") })
+    }
+
+    package mutating func counters(_ name: String, _ help: String, _ values: [(labels: String, value: Int)]) {
+        family(name + "_total", "counter", help, values.map { ($0.labels, "\($0.value)") })
+    }
+
+    package mutating func histograms(_ name: String, _ help: String, _ values: [(labels: String, value: Durations)]) {
+        family(name + "_seconds", "histogram", help, [])
+        for (labels, durations) in values {
+            let bucket = "ddbnode_\(name)_seconds_bucket{" + (labels.isEmpty ? "" : labels + ",")
+            var sum = 0
+            for (count, bound) in zip(durations.counts, Self.told) {
+                sum += count
+                if let bound { append(bucket, bound, String(sum), "\n") }
+            }
+            append(bucket, "le=\"+Inf\"} ", String(durations.count), "\n")
+            sample(name + "_seconds_sum", labels, Self.number(Double(durations.totalUs) / 1e6))
+            sample(name + "_seconds_count", labels, String(durations.count))
+        }
+    }
+
+    private mutating func family(_ name: String, _ type: String, _ help: String, _ samples: [(String, String)]) {
+        append("# HELP ddbnode_", name, " ", help, "\n# TYPE ddbnode_", name, " ", type, "\n")
+        for (labels, value) in samples { sample(name, labels, value) }
+    }
+
+    private mutating func sample(_ name: String, _ labels: String, _ value: String) {
+        append("ddbnode_", name, labels.isEmpty ? " " : "{\(labels)} ", value, "\n")
+    }
+
+    private mutating func append(_ parts: String...) { for part in parts { text += part } }
+
+    private static func number(_ value: Double) -> String { Int(exactly: value).map { "\($0)" } ?? "\(value)" }
+}

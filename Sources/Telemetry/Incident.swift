@@ -1,0 +1,49 @@
+/// Something that a node has on record.
+package struct Incident: Hashable, Sendable {
+    package static let failover = "failover"
+    package static let switchover = "switchover"
+    package static let takenBack = "what this node's log had beyond the cluster's is cut off"
+    /// Every node is told of these: the one where they happened may be the next to fail.
+    package static let shared = [failover, switchover, takenBack]
+    /// The detail that marks such a copy, with the node that it came from.
+    package static let origin = "told_by"
+
+    package let time: String
+    package let node: String
+    package let what: String
+    package let details: [String: String]
+
+    package init(time: String, node: String, what: String, details: [String: String]) {
+        var details = details
+        self.node = details.removeValue(forKey: Self.origin) ?? node
+        (self.time, self.what, self.details) = (time, what, details)
+    }
+
+    /// In one sentence.
+    package var summary: String {
+        details["summary"] ?? what + (details.isEmpty ? "" : " (" + sortedDetails.map { "\($0): \($1)" }.joined(separator: ", ") + ")")
+    }
+
+    private var sortedDetails: [(key: String, value: String)] { details.filter { $0.key != "summary" }.sorted { $0.key < $1.key } }
+
+    package var document: Document { document(summary) }
+
+    private func document(_ summary: String) -> Document {
+        .object([
+            ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(what)), ("summary", .text(summary)),
+            ("details", .object(sortedDetails.map { ($0, .text($1)) })),
+        ])
+    }
+
+    /// What several nodes have on record, each once, the oldest first. A change of master is told with what was taken back for it.
+    package static func history(_ incidents: [Incident]) -> Document {
+        var seen: Set<Incident> = []
+        let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
+        return .list(
+            all.map { incident in
+                guard incident.what == failover || incident.what == switchover else { return incident.document }
+                let costs = all.filter { $0.what == takenBack && $0.details["epoch"] == incident.details["epoch"] }
+                return incident.document(([incident] + costs).map(\.summary).joined(separator: "; "))
+            })
+    }
+}

@@ -1,0 +1,79 @@
+/// How one node is, by its own word.
+package struct NodeReport: Equatable, Sendable {
+    package var id = 0
+    package var epoch = 0
+    /// `master`, `slave`, `candidate` or `witness`.
+    package var role = ""
+    /// As in `.nodes`.
+    package var state = ""
+    package var health = ""
+    package var applied = ""
+    /// Where drivers and browsers connect; empty: nowhere.
+    package var mysql = ""
+    package var http = ""
+    /// What an operator should look at besides its state, as sentences.
+    package var troubles = ""
+    /// Long work under way, in words.
+    package var progress = ""
+    /// Its database answers, and has room.
+    package var isDatabaseWell = false
+    /// It answers reads; a witness: it is ready to vote.
+    package var isServing = false
+    package var takesWrites = false
+    package var hearsMaster = false
+    /// Commits wait for a quorum that it counts for.
+    package var isSynchronous = false
+    package var isPaused = false
+    package var clients = 0
+    /// Changes whenever something is put on record.
+    package var lastEvent = ""
+    /// Nil: it is no slave, or does not know.
+    package var lagMs: Int?
+    package var lagBytes: Int?
+    /// How long its database has left a question unanswered.
+    package var silentMs = 0
+    /// A master's word: see `Redundancy`.
+    package var tolerated: Int?
+    package var failsOver = false
+
+    package init() {}
+
+    package var isMaster: Bool { role == "master" }
+    package var isWitness: Bool { role == "witness" }
+
+    /// What a probe is told besides its status, by Patroni's names.
+    package var document: Document {
+        .object([
+            ("name", .text("\(id)")), ("role", .text(isMaster ? "primary" : isWitness ? "witness" : "replica")),
+            ("state", .text(isServing ? "running" : state)), ("replication_state", .text(isMaster ? nil : state)), ("timeline", .number(epoch)),
+            ("lag", .number(lagBytes)), ("lag_ms", .number(lagMs)), ("pause", .flag(isPaused)),
+        ])
+    }
+}
+
+/// Between nodes: a row for each type of value. Later versions append to the rows.
+extension NodeReport {
+    private static var texts: [WritableKeyPath<Self, String>] {
+        [\.role, \.state, \.health, \.applied, \.mysql, \.http, \.troubles, \.progress, \.lastEvent]
+    }
+    private static var flags: [WritableKeyPath<Self, Bool>] {
+        [\.isDatabaseWell, \.isServing, \.takesWrites, \.hearsMaster, \.isSynchronous, \.isPaused, \.failsOver]
+    }
+    private static var numbers: [WritableKeyPath<Self, Int>] { [\.id, \.epoch, \.clients, \.silentMs] }
+    private static var options: [WritableKeyPath<Self, Int?>] { [\.lagMs, \.lagBytes, \.tolerated] }
+
+    package var rows: [[String?]] {
+        [
+            Self.texts.map { self[keyPath: $0] }, Self.flags.map { String(self[keyPath: $0]) }, Self.numbers.map { String(self[keyPath: $0]) },
+            Self.options.map { self[keyPath: $0].map { String($0) } },
+        ]
+    }
+
+    package init?(rows: [[String?]]) {
+        guard rows.count >= 4 else { return nil }
+        for (member, text) in zip(Self.texts, rows[0]) { self[keyPath: member] = text ?? "" }
+        for (member, text) in zip(Self.flags, rows[1]) { self[keyPath: member] = text == "true" }
+        for (member, text) in zip(Self.numbers, rows[2]) { self[keyPath: member] = text.flatMap { Int($0) } ?? 0 }
+        for (member, text) in zip(Self.options, rows[3]) { self[keyPath: member] = text.flatMap { Int($0) } }
+    }
+}

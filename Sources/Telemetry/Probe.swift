@@ -1,0 +1,64 @@
+/// What a load balancer asks a node, by Patroni's names and meanings. Source: Patroni's "REST API", health check endpoints.
+package enum Probe: Sendable {
+    case primary, leader, replica, readOnly, synchronous, readOnlySynchronous, asynchronous, liveness, readiness, health
+
+    package init?(path: String) {
+        switch path {
+        case "/", "/primary", "/master", "/read-write": self = .primary
+        case "/leader": self = .leader
+        case "/replica": self = .replica
+        case "/read-only": self = .readOnly
+        case "/sync", "/synchronous", "/quorum": self = .synchronous
+        case "/read-only-sync", "/read-only-quorum": self = .readOnlySynchronous
+        case "/async", "/asynchronous": self = .asynchronous
+        case "/liveness": self = .liveness
+        case "/readiness": self = .readiness
+        case "/health": self = .health
+        default: return nil
+        }
+    }
+
+    /// - Parameter lag: what a slave may be behind; nil: anything.
+    package func passes(_ node: NodeReport, lag: LagLimit? = nil) -> Bool {
+        let isMaster = node.isMaster && node.isServing
+        let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != "apply-failed" && lag?.allows(node) ?? true
+        return switch self {
+        case .primary: node.takesWrites
+        case .leader: node.isMaster
+        case .replica: isReplica
+        case .readOnly: isMaster || isReplica
+        case .synchronous: isReplica && node.isSynchronous
+        case .readOnlySynchronous: isMaster || isReplica && node.isSynchronous
+        case .asynchronous: isReplica && !node.isSynchronous
+        case .liveness: true
+        case .readiness: isMaster || isReplica || node.isWitness && node.isServing
+        case .health: node.isWitness ? node.isServing : node.isDatabaseWell
+        }
+    }
+}
+
+/// How far a slave may be behind. One that does not know is too far.
+package enum LagLimit: Equatable, Sendable {
+    case bytes(Int)
+    case milliseconds(Int)
+
+    private static let sizes = ["": 1, "b": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40]
+    private static let times = ["ms": 1, "s": 1000, "min": 60_000]
+
+    /// `1048576`, `16MB`, `500ms`, `1.5s`.
+    package init?(_ text: String) {
+        let digits = text.prefix { "0123456789.".contains($0) }
+        let unit = text[digits.endIndex...].drop { $0 == " " }.lowercased()
+        guard let number = Double(digits), let factor = Self.sizes[unit] ?? Self.times[unit],
+            let value = Int(exactly: (number * Double(factor)).rounded())
+        else { return nil }
+        self = Self.times[unit] == nil ? .bytes(value) : .milliseconds(value)
+    }
+
+    func allows(_ node: NodeReport) -> Bool {
+        switch self {
+        case .bytes(let most): node.lagBytes.map { $0 <= most } ?? false
+        case .milliseconds(let most): node.lagMs.map { $0 <= most } ?? false
+        }
+    }
+}

@@ -1,0 +1,54 @@
+import ClusterModel
+import Failover
+import Telemetry
+import Testing
+
+@Suite struct JudgingTests {
+    /// Of a master and these others; a `voting` one is the witness, and a `silent` one streamed a while ago.
+    private func tolerated(_ states: String, copies: Int) -> Int {
+        let all = zip((1...9).compactMap { NodeID(rawValue: $0) }, ["serving"] + states.split(separator: " ").map(String.init))
+        let members = all.map { Member(id: $0, uuid: "\($0)", address: NodeAddress(host: "a", port: 1), kind: $1 == "voting" ? .witness : .voter) }
+        let nodes = all.map { id, state in
+            NodeStatus(
+                id: id, role: .slave, address: "a:1", state: state == "silent" ? "streaming" : state, received: .start, applied: .start, lagMs: 0,
+                lastSeenMs: state == "silent" ? 1001 : 0)
+        }
+        let configuration = Configuration(stamp: Configuration.unknown.stamp, members: members)
+        return Redundancy(nodes, heardWithinMs: 1000).tolerated(in: configuration, copies: copies)
+    }
+
+    @Test func `what a cluster tolerates goes by votes, copies and heirs`() {
+        #expect(tolerated("streaming catching-up", copies: 2) == 1)
+        #expect(tolerated("streaming streaming", copies: 3) == 0)
+        for state in ["away", "silent", "apply-failed", "disk-full"] { #expect(tolerated("streaming \(state)", copies: 2) == 0) }
+        #expect(tolerated("streaming streaming streaming streaming", copies: 3) == 2)
+        #expect(tolerated("streaming voting", copies: 2) == 1)
+        #expect(tolerated("taking-snapshot voting", copies: 1) == 0)
+    }
+
+    @Test func `a slave that does not know its lag is too far behind`() {
+        var node = NodeReport()
+        (node.role, node.isServing, node.lagMs) = ("slave", true, 1500)
+        #expect(["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false])
+        #expect(["16kB", "10", "", "-1", "1e3", "99999999999TB"].map { LagLimit($0) } == [.bytes(16384), .bytes(10), nil, nil, nil, nil])
+        #expect(NodeReport(rows: node.rows) == node)
+    }
+
+    @Test func `the time without writes begins when the master was lost`() {
+        var silent = MasterLoss(timeoutMs: 1000)
+        #expect(silent.change(nowMs: 0) == nil)
+        silent.heard(.max, nowMs: 100)
+        var (killed, asked, unfit) = (silent, silent, silent)
+        silent.gone(.max, nowMs: 1500)
+        killed.gone(.max, nowMs: 250)
+        asked.handedOver(waitedMs: 20, trouble: nil, nowMs: 150)
+        asked.heard(.max, nowMs: 160)
+        unfit.handedOver(waitedMs: 5000, trouble: "it hangs", nowMs: 150)
+        let changes = [silent, killed, asked, unfit].compactMap { $0.change(nowMs: 2000) }
+        #expect(changes.map(\.withoutWritesMs) == [1900, 1750, 1870, 6850])
+        #expect(changes.map(\.isPlanned) == [false, false, true, false])
+        // Nothing came of it, and it is lost later.
+        asked.heard(.max, nowMs: 9000)
+        #expect(asked.change(nowMs: 9900)?.isPlanned == false)
+    }
+}

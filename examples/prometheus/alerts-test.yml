@@ -1,0 +1,188 @@
+# promtool test rules alerts-test.yml: each alert is silent through ten good minutes, and fires in five bad ones.
+rule_files: [alerts.yml]
+evaluation_interval: 5s
+tests:
+  - interval: 5s
+    input_series:
+      - {series: 'up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeNodeDown, eval_time: 10m10s}
+      - alertname: DdbnodeNodeDown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The node does not answer Prometheus."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_writable{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
+      - {series: 'up{job="ddbnode",instance="a"}', values: 1+0x181}
+    alert_rule_test:
+      - {alertname: DdbnodeNoWrites, eval_time: 10m10s}
+      - alertname: DdbnodeNoWrites
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: critical}
+            exp_annotations: {summary: "No node of this cluster takes writes."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_failures_tolerated{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
+      - {series: 'ddbnode_failover_automatic{job="ddbnode",instance="a"}', values: 1+0x181}
+    alert_rule_test:
+      - {alertname: DdbnodeNoRedundancy, eval_time: 10m10s}
+      - alertname: DdbnodeNoRedundancy
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: warning}
+            exp_annotations: {summary: "One more failure and writes stop."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_member_up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeMemberAway, eval_time: 10m10s}
+      - alertname: DdbnodeMemberAway
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The master hears nothing of this member."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_last_failover_timestamp_seconds{job="ddbnode",instance="a"}', values: 0+0x120 880+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeFailover, eval_time: 10m}
+      - alertname: DdbnodeFailover
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "This node took over from a master that failed; /history tells why."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_database_up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeDatabaseDown, eval_time: 10m10s}
+      - alertname: DdbnodeDatabaseDown
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The node's database is down, hangs, or has a full disk."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_database_crashes_total{job="ddbnode",instance="a"}', values: 0+0x120 1+1x60}
+    alert_rule_test:
+      - {alertname: DdbnodeDatabaseCrashed, eval_time: 10m}
+      - alertname: DdbnodeDatabaseCrashed
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The node's database died; see mariadb.log in its data folder."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_replication_lag_seconds{job="ddbnode",instance="a"}', values: 9+0x120 11+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeReplicationLag, eval_time: 10m10s}
+      - alertname: DdbnodeReplicationLag
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The slave is more than 10 s behind its master."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_apply_failed{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeApplyFailed, eval_time: 10m10s}
+      - alertname: DdbnodeApplyFailed
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: critical}
+            exp_annotations: {summary: "The slave's database can't apply a transaction; .status tells which."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_data_differs{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeDataDiffers, eval_time: 10m}
+      - alertname: DdbnodeDataDiffers
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: critical}
+            exp_annotations: {summary: "A verification found nodes that differ; .status tells where."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_snapshot_in_progress{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeRebuilding, eval_time: 10m}
+      - alertname: DdbnodeRebuilding
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: info}
+            exp_annotations: {summary: "The node is being built from a snapshot."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_failover_paused{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeFailoverPaused, eval_time: 10m}
+      - alertname: DdbnodeFailoverPaused
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: info}
+            exp_annotations: {summary: "Automatic failover is paused; .resume ends that."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_journal_bytes{job="ddbnode",instance="a"}', values: 79+0x120 81+0x60}
+      - {series: 'ddbnode_journal_max_bytes{job="ddbnode",instance="a"}', values: 100+0x181}
+    alert_rule_test:
+      - {alertname: DdbnodeJournalFilling, eval_time: 10m10s}
+      - alertname: DdbnodeJournalFilling
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The slave's journal is nearly full; then it stops receiving."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_sessions{job="ddbnode",instance="a"}', values: 89+0x120 91+0x60}
+      - {series: 'ddbnode_sessions_max{job="ddbnode",instance="a"}', values: 100+0x181}
+    alert_rule_test:
+      - {alertname: DdbnodeSessionsNearLimit, eval_time: 10m10s}
+      - alertname: DdbnodeSessionsNearLimit
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "Clients will soon be turned away (limits.connectionsMax)."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_pool_waiting{job="ddbnode",instance="a"}', values: 0+0x120 3+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodePoolExhausted, eval_time: 10m10s}
+      - alertname: DdbnodePoolExhausted
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "Statements wait for database connections; .sessions tells who holds them."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_tls_expiry_timestamp_seconds{job="ddbnode",instance="a"}', values: 2700000+0x120 2500000+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeCertificateEnding, eval_time: 10m}
+      - alertname: DdbnodeCertificateEnding
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The certificate that clients see ends within 30 days."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_event_command_failures_total{job="ddbnode",instance="a"}', values: 0+0x120 1+1x60}
+    alert_rule_test:
+      - {alertname: DdbnodeEventCommandFailing, eval_time: 10m}
+      - alertname: DdbnodeEventCommandFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "events.command fails; see events.log in the data folder."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_needs_attention{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeNeedsAttention, eval_time: 10m10s}
+      - alertname: DdbnodeNeedsAttention
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: info}
+            exp_annotations: {summary: "The last row of .status names something to look at."}
