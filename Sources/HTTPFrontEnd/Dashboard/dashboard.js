@@ -70,7 +70,8 @@ function showCluster() {
   show("limited", limited);
   show("nodes", cluster.members.map(card));
   const last = events.findLast(isChange), ago = last && Math.max(1000, Date.now() - Date.parse(last.time));
-  show("change", last && `Last change of master at ${clock(last.time)} (${duration(ago - ago % 1000)} ago), ${last.summary}.`);
+  show("change", last && `Earlier, at ${clock(last.time)} (${duration(ago - ago % 1000)} ago): ${last.event} to node ${last.details.to}, ` +
+    `${duration(+last.details.without_writes_ms)} without writes, since ${last.details.why?.split(":")[0]}.`);
 }
 
 function showSilence() {
@@ -84,7 +85,7 @@ function card(node) {
   const level = !node.problem ? "well" : node.state === "unreachable" ? "critical" : "warning";
   const master = cluster.members.find(other => other.role === "leader" && other.timeline === node.timeline);
   const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows node ${master.name}` : "serves reads";
-  const facts = [["address", node.address], ["drivers", node.port && `${node.host}:${node.port}`], ["applied", node.applied],
+  const facts = [["address", node.address], ["SQL at", node.port && `${node.host}:${node.port}`],
     ["clients", node.clients], ["lag", node.lag_ms == null ? null : duration(node.lag_ms)]];
   return make("article", {class: `card ${level}`},
     make("header", {}, make("h3", {}, link(node)), make("span", {class: `role ${node.role}`}, ROLES[node.role] ?? node.role)),
