@@ -146,7 +146,8 @@ extension WholeClusters {
         }
 
         @Test func `a node reloads, restarts in place, and waits for no command and no stranger`() throws {
-            try Cluster.run(slaves: 0, NodeProcess.web.merging(["events": #"{"command": ["sleep", "600"], "timeoutMs": 200}"#]) { $1 }) { cluster in
+            try Cluster.run(slaves: 0, NodeProcess.web.merging(["loops": "1", "events": #"{"command": ["sleep", "600"], "timeoutMs": 200}"#]) { $1 })
+            { cluster in
                 let node = cluster.master
                 try waitUntil("the command was killed") { node.metric("event_command_failures_total") == 1 }
                 #expect(node.http("/restart", "-X POST -H 'Host: example.org'").status == 403)
@@ -159,8 +160,9 @@ extension WholeClusters {
                 node.settings["tls"] = nil
                 try node.writeConfiguration()
                 #expect(node.http("/restart", "-X POST", scheme: "https").status == 202)
+                try waitUntil("it has begun anew", within: 60) { node.metric(#"loop_delay_seconds_count{loop="clients-2"}"#) != nil }
                 try waitUntil("it is back", within: 60) { node.http("/primary").status == 200 }
-                #expect(node.isRunning && node.metric(#"loop_delay_seconds_count{loop="clients-2"}"#) != nil)
+                #expect(node.isRunning)
 
                 let port = node.webPort
                 let strangers = try (0..<300).map { _ in try Client(port: port) }
