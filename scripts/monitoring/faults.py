@@ -8,7 +8,7 @@ import subprocess
 import time
 
 from browser import Browser, Page
-from cluster import call, end, require, sysbench, wait
+from cluster import PASSWORD, USER, call, end, require, sysbench, wait
 from metrics import Prometheus
 
 
@@ -46,7 +46,8 @@ def split(cluster, node):
 
 def lag(cluster, node):
     """Somebody at its database keeps a table locked."""
-    client = cluster.start("lock", ["mariadb", "--no-defaults", "-nN", "-S", node.data / "mariadb.sock"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
+    command = ["mariadb", "--no-defaults", "-nN", "-S", node.data / "mariadb.sock", "-u", USER, f"-p{PASSWORD}"]
+    client = cluster.start("lock", command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     client.stdin.write(b"LOCK TABLES sbtest.sbtest1 READ; SELECT 1;\n")
     require(client.stdout.readline(), "the table can't be locked")
     yield
