@@ -50,6 +50,8 @@ def lag(cluster, node):
     client = cluster.start("lock", command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0)
     client.stdin.write(b"LOCK TABLES sbtest.sbtest1 READ; SELECT 1;\n")
     require(client.stdout.readline(), "the table can't be locked")
+    # It lags from the next write on, which the load makes at random.
+    require(cluster.master().say("UPDATE sbtest.sbtest1 SET k = k + 1 WHERE id = 1") is not None, "the master takes no write")
     yield
     end(client)
 
