@@ -102,7 +102,7 @@ part() {
         cluster-1) cluster "$1" '^ClusterTests\.WholeClusters/[A-Q]' ;;
         cluster-2) cluster "$1" '^ClusterTests\.(WholeClusters/[^A-Q]|(?!WholeClusters))' ;;
         pure | database) run "$1" "^(${!1})\\." ;;
-        fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc) + 1)) ;;
+        fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc))) ;;
         *) "$1" ;;
     esac
 }
