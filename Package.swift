@@ -226,7 +226,7 @@ let package = Package(
         tests("HTTPProtocolTests", ["HTTPProtocol"]),
         tests("TelemetryTests", ["Telemetry", "ClusterModel", "Failover"]),
         tests("NodeConfigTests", ["NodeConfig", "ClusterModel"]),
-        tests("MariaDBServerTests", ["MariaDBServer", "ClusterModel", "NodeConfig"]),
+        tests("MariaDBServerTests", ["MariaDBServer", "SystemIO", "ClusterModel", "NodeConfig"]),
         tests("LoadGeneratorTests", ["LoadGeneratorCore"]),
         tests("CampaignTests", ["CampaignCore"]),
         tests("SuiteTests", ["SuiteCore"]),

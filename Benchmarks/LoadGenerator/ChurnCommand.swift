@@ -14,6 +14,8 @@ struct ChurnCommand: ParsableCommand {
     @Option(help: "How long, up to 3600.") var seconds = 60.0
     @Option(help: "What is asked on two of three.") var sql = "SELECT 1"
     @Option(help: "Instead begin a TLS handshake on each, never end it, and keep so many open, up to 50000.") var halfOpen = 0
+    @Flag(help: "Instead send each the same TLS ClientHello, and wait for the answer: the node does all its arithmetic, and this side none.")
+    var hello = false
 
     func validate() throws {
         try requireRange(rate, 1...2000, "--rate")
@@ -27,6 +29,7 @@ struct ChurnCommand: ParsableCommand {
         var schedule = OpenLoopSchedule(startNs: beganNs, perSecond: rate, seconds: seconds)
         var (failed, firstFailure) = (UInt64(0), nil as String?)
         var latency = Histogram()
+        let greeting = hello ? try OpenSocket.clientHello() : nil
         var held: [OpenSocket] = []
         defer { for socket in held { socket.end() } }
         while let due = schedule.nextDueNs, !EarlyEnd.isWanted {
@@ -34,7 +37,7 @@ struct ChurnCommand: ParsableCommand {
             let number = schedule.taken
             guard let start = schedule.takeDue(nowNs: monotonicNs()) else { continue }
             do throws(Failure) {
-                if halfOpen > 0 { try comeAndStay(among: &held) } else { try comeAndGo(number) }
+                if let greeting { try greet(greeting) } else if halfOpen > 0 { try comeAndStay(among: &held) } else { try comeAndGo(number) }
                 latency.record(monotonicNs() - start)
             } catch {
                 // The signal that ends the run interrupts the call under way.
@@ -57,6 +60,16 @@ struct ChurnCommand: ParsableCommand {
         held.append(socket)
         // The head of a record of 512 bytes, and the first of them. The node may have hung up already.
         _ = send(socket.descriptor, [0x16, 3, 1, 2, 0, 1] as [UInt8], 6, Int32(MSG_NOSIGNAL))
+    }
+
+    private func greet(_ greeting: [UInt8]) throws(Failure) {
+        let socket = try OpenSocket(address, login.account)
+        defer { socket.end() }
+        // More than a request to try again: a key, a certificate and a signature.
+        var answer = [UInt8](repeating: 0, count: 512)
+        guard send(socket.descriptor, greeting, greeting.count, Int32(MSG_NOSIGNAL)) == greeting.count,
+            recv(socket.descriptor, &answer, answer.count, Int32(MSG_WAITALL)) == answer.count, answer[0] == 0x16
+        else { throw Failure("the ClientHello was not answered") }
     }
 
     private func comeAndGo(_ number: UInt64) throws(Failure) {

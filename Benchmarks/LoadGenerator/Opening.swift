@@ -39,6 +39,12 @@ struct OpenSocket {
     /// Of a buffer that `receive` is given: the rest is for what comes out of it.
     private static let wirePart = 3
 
+    static func clientHello() throws -> [UInt8] {
+        var wire: [UInt8] = []
+        try clientTLS.get().transport().begin(into: &wire)
+        return wire
+    }
+
     private static func shakeHands(_ descriptor: Int32) throws(Failure) -> any Transport {
         do {
             let transport = try clientTLS.get().transport()

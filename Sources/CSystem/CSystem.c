@@ -172,6 +172,16 @@ int ddb_core_count(void) {
     return CPU_COUNT(&cores);
 }
 
+void ddb_give_way(const char *name) {
+    prctl(PR_SET_NAME, name);
+    // The kernel's sched_attr, which glibc lacks before 2.41.
+    struct { uint32_t size, policy; uint64_t flags; int32_t nice; uint32_t priority; uint64_t slice_ns, deadline_ns, period_ns; } way = {0};
+    if (syscall(SYS_sched_getattr, 0, &way, sizeof way, 0) != 0 || way.policy != SCHED_OTHER) return;
+    way.policy = SCHED_BATCH;
+    way.slice_ns *= 4;
+    syscall(SYS_sched_setattr, 0, &way, 0);
+}
+
 int ddb_event(void) {
     return eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
 }

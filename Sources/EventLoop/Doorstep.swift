@@ -1,11 +1,12 @@
-/// Connections that have not shown yet who they are. Each has a moment for that, and when there are too many the oldest goes first: so strangers
-/// never keep a node out that says at once what it is.
+/// Connections that have not shown yet who they are. Each has a moment for that, and when there are too many the oldest of the host
+/// with the most goes first: so strangers never keep a node out that says at once what it is, and a flood pushes out its own.
 package final class Doorstep {
     package enum Reason { case late, crowded }
 
     private struct Guest {
         let id: ObjectIdentifier
-        let timer: TimerID
+        let host: PeerHost
+        var timer: TimerID
         let turnOut: (Reason) -> Void
     }
 
@@ -18,6 +19,7 @@ package final class Doorstep {
     private let milliseconds: Int
     /// In the order of their coming.
     private var guests: [Guest] = []
+    private var counts: [PeerHost: Int] = [:]
 
     package init(_ loop: EventLoop, milliseconds: Int) {
         self.loop = loop
@@ -27,35 +29,38 @@ package final class Doorstep {
     package var count: Int { guests.count }
 
     /// `turnOut` is called once, unless it leaves before, and must end it. At most `placesMax` stay.
-    package func enter(_ guest: AnyObject, placesMax: Int, turnOut: @escaping (Reason) -> Void) {
+    package func enter(_ guest: AnyObject, of host: PeerHost = PeerHost(bytes: []), placesMax: Int, turnOut: @escaping (Reason) -> Void) {
         let id = ObjectIdentifier(guest)
-        while guests.count >= max(1, placesMax) { turnOutFirst() }
-        guests.append(Guest(id: id, timer: timer(id, milliseconds), turnOut: turnOut))
+        while guests.count >= max(1, placesMax) {
+            let most = counts.values.max()
+            remove(at: guests.firstIndex { counts[$0.host] == most } ?? 0).turnOut(.crowded)
+        }
+        guests.append(Guest(id: id, host: host, timer: timer(id), turnOut: turnOut))
+        counts[host, default: 0] += 1
     }
 
-    private func timer(_ id: ObjectIdentifier, _ milliseconds: Int, again: Bool = false) -> TimerID {
+    private func timer(_ id: ObjectIdentifier, again: Bool = false) -> TimerID {
         let dueMs = EventLoop.nowMs() + milliseconds
         return loop.after(milliseconds: milliseconds) { [weak self] in
             guard let self, let index = self.guests.firstIndex(where: { $0.id == id }) else { return }
-            let guest = self.guests.remove(at: index)
             // It was this node that was late: what came meanwhile is heard first.
-            if !again, EventLoop.nowMs() - dueMs > milliseconds / 10 {
-                self.guests.insert(Guest(id: id, timer: self.timer(id, milliseconds, again: true), turnOut: guest.turnOut), at: index)
+            if !again, EventLoop.nowMs() - dueMs > self.milliseconds / 10 {
+                self.guests[index].timer = self.timer(id, again: true)
             } else {
-                guest.turnOut(.late)
+                self.remove(at: index).turnOut(.late)
             }
         }
     }
 
-    private func turnOutFirst() {
-        let guest = guests.removeFirst()
+    private func remove(at index: Int) -> Guest {
+        let guest = guests.remove(at: index)
         loop.cancel(guest.timer)
-        guest.turnOut(.crowded)
+        counts[guest.host] = counts[guest.host].flatMap { $0 > 1 ? $0 - 1 : nil }
+        return guest
     }
 
     /// It has shown who it is, or is gone.
     package func leave(_ guest: AnyObject) {
-        guard let index = guests.firstIndex(where: { $0.id == ObjectIdentifier(guest) }) else { return }
-        loop.cancel(guests.remove(at: index).timer)
+        if let index = guests.firstIndex(where: { $0.id == ObjectIdentifier(guest) }) { _ = remove(at: index) }
     }
 }

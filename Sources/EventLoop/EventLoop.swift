@@ -73,8 +73,8 @@ package final class EventLoop {
     /// What a transport finds in it, and in the part of a record that came before.
     let openedBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 160 << 10, alignment: 16)
 
-    /// See `HandshakeStep`.
-    let handshakes = DispatchQueue(label: "ddbnode.handshakes")
+    /// Made for the first one.
+    var handshakes: HandshakeThread?
 
     /// The loop lives as long as the process: releasing it is a mistake.
     init(on queue: DispatchQueue) throws(SystemError) {

@@ -1,5 +1,3 @@
-import Dispatch
-
 /// One step of a handshake, worked out beside the loop: its arithmetic takes as long as tens to hundreds of requests.
 ///
 /// Meanwhile it stands in for the transport, which nobody else may touch. A step that its channel lets go of before its turn is not taken.
@@ -25,7 +23,11 @@ final class HandshakeStep: Transport, @unchecked Sendable {
     /// `done` hears on the loop.
     func run(beside loop: EventLoop, done: @escaping (Outcome) -> Void) {
         let awaited = loop.await(done)
-        loop.handshakes.async { [weak self] in if let self { awaited.give(self.take()) } }
+        loop.handshakes = loop.handshakes ?? HandshakeThread()
+        guard let thread = loop.handshakes else {
+            return awaited.give(Outcome(transport: transport, error: TransportError("the system has no thread left for TLS")))
+        }
+        thread.add { [weak self] in if let self { awaited.give(self.take()) } }
     }
 
     private func take() -> Outcome {

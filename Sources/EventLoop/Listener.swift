@@ -25,8 +25,24 @@ package final class Listener: Watcher {
         _ loop: EventLoop, host: String, port: UInt16, accepted: @escaping (Int32) -> Void,
         exhausted: @escaping (SystemError) -> Void
     ) throws(SystemError) {
-        let descriptor = try Self.bound(host, port)
-        try self.init(loop, descriptor, port: Self.localPort(descriptor), accepted, exhausted)
+        try self.init(loop, Bound(host: host, port: port), accepted: accepted, exhausted: exhausted)
+    }
+
+    /// A port that is taken, for one listener on whatever loop.
+    package struct Bound: Sendable {
+        fileprivate let descriptor: Int32
+        package let port: UInt16
+
+        package init(host: String, port: UInt16) throws(SystemError) {
+            descriptor = try Listener.bound(host, port)
+            self.port = Listener.localPort(descriptor)
+        }
+    }
+
+    package convenience init(_ loop: EventLoop, _ bound: Bound, accepted: @escaping (Int32) -> Void, exhausted: @escaping (SystemError) -> Void)
+        throws(SystemError)
+    {
+        try self.init(loop, bound.descriptor, port: bound.port, accepted, exhausted)
     }
 
     /// The same by a socket in that folder, which the folder's user and root alone can connect to. One that an earlier process left there is replaced.

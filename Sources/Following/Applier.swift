@@ -132,7 +132,8 @@ import StatementGate
         let errors = [status["Last_SQL_Error"], status["Last_IO_Error"]].compactMap { $0 }.filter { !$0.isEmpty }
         let error = Int(status["Last_SQL_Errno"] ?? "") ?? 0
         let look = ApplyWatch.Look(
-            applies: status["Slave_SQL_Running"] == "Yes", receives: status["Slave_IO_Running"] != "No", error: error, words: errors.first ?? "",
+            applies: status["Slave_SQL_Running"] == "Yes", receives: status["Slave_IO_Running"] != "No", error: error,
+            words: ServerMessage.withoutValues(errors.first ?? ""),
             applied: applied)
         // A copy of the database is made: its program has stopped the threads.
         if isCopied, errors.isEmpty, !look.applies || !look.receives { return watchLater() }

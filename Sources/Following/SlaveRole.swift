@@ -193,7 +193,7 @@ import Telemetry
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { master.ask(done) }
     package var stalenessMs: Int? { freshness.stalenessMs(nowMs: EventLoop.nowMs()) }
 
-    /// The master counts from when this slave connected, so what it tells may be too little. Nil: it has not caught up since its start.
+    /// A master knows no times from before it became one, so what it tells may be too little. Nil: it has not caught up since its start.
     package func lagMs(told: Int?) -> Int? {
         guard context.applied.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
         return stalenessMs.map { max(told ?? 0, $0 - Self.tickMs) }

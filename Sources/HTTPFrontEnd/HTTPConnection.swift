@@ -5,7 +5,7 @@ import Telemetry
 
 /// One connection of HTTP: a request at a time, each within the time of `ClientService.visitors`.
 final class HTTPConnection: ChannelHandler {
-    /// Beyond so many, the one goes that has waited longest.
+    /// Beyond so many, one goes of the host that has the most.
     private static let countMax = 256
     /// The same while they take descriptors that the node needs itself.
     private static let countMaxInWant = 8
@@ -14,13 +14,14 @@ final class HTTPConnection: ChannelHandler {
     /// Ends what is done for the request at hand.
     var abandon: (() -> Void)?
     private let service: ClientService
+    private let host: PeerHost
     private let perform: (HTTPConnection, HTTPRequest) -> Void
     private var reader = HTTPReader()
     private var request: HTTPRequest?
     private var isStreaming = false
 
     init(_ service: ClientService, _ channel: Channel, perform: @escaping (HTTPConnection, HTTPRequest) -> Void) {
-        (self.service, self.channel) = (service, channel)
+        (self.service, self.channel, host) = (service, channel, PeerHost(of: channel.descriptor))
         self.perform = perform
         channel.highWater = 64 << 10
     }
@@ -29,7 +30,7 @@ final class HTTPConnection: ChannelHandler {
         liftDeadline()
         guard channel.isOpen else { return }
         let most = DescriptorReserve.has(channel.descriptor) ? Self.countMaxInWant : Self.countMax
-        service.visitors.enter(self, placesMax: most) { [channel] _ in channel.close() }
+        service.visitors.enter(self, of: host, placesMax: most) { [channel] _ in channel.close() }
     }
 
     /// For an operator's request, which has limits of its own.

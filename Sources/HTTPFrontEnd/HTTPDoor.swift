@@ -1,7 +1,7 @@
-import EventLoop
+package import EventLoop
 package import Observing
 package import Sessions
-import SystemIO
+package import SystemIO
 import TLS
 
 /// How connections of HTTP come in. They take no client's place, so a node that is full still answers its probes.
@@ -14,7 +14,12 @@ package struct HTTPDoor {
         (self.service, self.observer, self.feed) = (service, observer, feed)
     }
 
-    package func accepted(_ descriptor: Int32) {
+    /// On this loop, as long as the process lives: connections that it has no time for wait in the kernel, and take nothing of the node's.
+    package func listen(_ bound: Listener.Bound) throws(SystemError) {
+        _ = try Listener(service.loop, bound, accepted: accepted) { _ in service.ranOut(of: .descriptors) }
+    }
+
+    private func accepted(_ descriptor: Int32) {
         let channel = Channel(service.loop, descriptor)
         channel.offer = { [service] in service.common.encryption.offer() }
         let connection = HTTPConnection(service, channel) { HTTPExchange(self, $0, $1).begin() }

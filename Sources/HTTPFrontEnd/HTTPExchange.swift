@@ -35,7 +35,7 @@ struct HTTPExchange {
             allowing(looking) { connection.answer(HTTPResponse(.ok, type: "text/javascript; charset=utf-8", body: PackageResources.dashboard_js)) }
         case "/metrics":
             let type = "text/plain; version=0.0.4; charset=utf-8"
-            allowing(looking) { tell({ $0.metrics }, as: { HTTPResponse(.ok, type: type, body: Array($0.text.utf8)) }) }
+            allowing(looking) { tell({ $0.metrics }, as: { HTTPResponse(.ok, type: type, body: $0.bytes) }) }
         case "/cluster": allowing(looking) { tell({ $0.cluster }, as: { HTTPResponse(.ok, $0.document(isForOperator: false)) }) }
         case "/history": allowing(looking) { ifOperator { _ in tell({ $0.events }, as: { HTTPResponse(.ok, Observer.history($0)) }) } }
         case "/live": allowing(["GET"]) { ifOperator(watch) }

@@ -20,11 +20,14 @@ extension HTTPExchange {
             if let leader = wish.leader, leader != service.node.id {
                 return refuse(.preconditionFailed, "this is node \(service.node.id), not \(leader); ask the master, which /cluster names")
             }
-            connection.liftDeadline()
-            session.run(wish.command) { result in
-                switch result {
-                case .success(let fields): connection.answer(HTTPResponse(order == .restart ? .accepted : .ok, .object(fields.map(\.member))))
-                case .failure(let error): refuse(error)
+            session.core?.ifAdministrator { refusal in
+                if refusal == nil { connection.liftDeadline() }
+                // Also for who may not: the session refuses it, and puts that on record.
+                session.run(wish.command) { result in
+                    switch result {
+                    case .success(let fields): connection.answer(HTTPResponse(order == .restart ? .accepted : .ok, .object(fields.map(\.member))))
+                    case .failure(let error): refuse(error)
+                    }
                 }
             }
         }

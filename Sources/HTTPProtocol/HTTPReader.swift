@@ -44,7 +44,7 @@ package struct HTTPReader {
         for end in room.indices.dropFirst(searched) where room[end] == .lineFeed {
             guard room[..<end].withoutReturn.last == .lineFeed else { continue }
             (bytes, searched) = (bytes[(end + 1)...], 0)
-            return room[..<end].withoutReturn.split(separator: .lineFeed).map(\.withoutReturn)
+            return room[..<end].withoutReturn.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutReturn)
         }
         searched = room.count
         guard searched < Self.headBytesMax else { throw HTTPProblem(.headTooLarge, "the head is longer than \(Self.headBytesMax) bytes") }

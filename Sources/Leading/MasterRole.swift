@@ -212,7 +212,9 @@ import SystemIO
         do {
             let slave = try SlaveConnection(self, channel)
             slaves.append(slave)
-            host.unproven.enter(slave, placesMax: Doorstep.unprovenMax) { [weak slave] _ in slave?.close("it did not prove what it is in time") }
+            host.unproven.enter(slave, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak slave] _ in
+                slave?.close("it did not prove what it is in time")
+            }
             channel.handOver(to: slave)
             slave.begin(rest: rest)
         } catch {
@@ -265,7 +267,10 @@ import SystemIO
         for commit in context.applied.takeCommits() { lag.passed(commit.position, nowMs: commit.atMs) }
         // Writes that did not come through this node are seen by the poll alone.
         lag.passed(position, nowMs: EventLoop.nowMs())
-        lag.applied(byAll: slaves.filter { !$0.isWitness }.map(\.ack.applied).min() ?? position)
+        // One that is away will be asked since when it is behind.
+        if !nodes().contains(where: { $0.role == .slave && $0.state == "away" }) {
+            lag.applied(byAll: slaves.filter { !$0.isWitness }.map(\.ack.applied).min() ?? position)
+        }
         countReachable()
         inSync.review()
         sendHeartbeats()

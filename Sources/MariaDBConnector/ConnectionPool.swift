@@ -231,9 +231,11 @@ package final class ConnectionPool {
         waiter.done(.success(connection))
     }
 
-    func waitedTooLong(_ ticket: PoolTicket) {
+    /// Ends that wait with the error that tells what was lacking.
+    package func waitedTooLong(_ ticket: PoolTicket) {
         let error = target == nil || retry.error != nil ? PoolError.databaseDown(retry.error) : .exhausted(connectionsMax: limits.connectionsMax)
         if let waiter = queue.remove(ticket) {
+            loop.cancel(waiter.timer)
             defer { if isLackingHere { openForWaiters() } }
             guard case .exhausted = error, let account = waiter.account, budget.free > 0, !budget.isFree(want(account)) else {
                 return waiter.done(.failure(error))

@@ -1,5 +1,6 @@
 import CSystem
 import Glibc
+import SystemIO
 
 /// An operator's program, run for a limited time on a thread of its own. Nothing that it has started outlives it.
 package enum BoundedCommand {
@@ -11,7 +12,7 @@ package enum BoundedCommand {
     package static func run(
         _ words: [String], input: [UInt8], in directory: String, log: String, milliseconds: Int, done: @escaping @Sendable (String?) -> Void
     ) {
-        SpawningThread.run(failed: { done("\($0)") }) { () throws(ServerProblem) in
+        SystemThread.run(failed: { done("\($0)") }) { () throws(ServerProblem) in
             let pipe = try filledPipe(input)
             defer { close(pipe) }
             let child = try ChildProcess("/usr/bin/env", words, in: directory, input: pipe, log: try ServerLog(path: log))

@@ -1,4 +1,5 @@
 import Glibc
+import SystemIO
 
 /// The node's own mariadbd: made on the first start, reachable through a socket only, started again when it dies, and gone when the
 /// node is, however that ended.
@@ -21,7 +22,7 @@ package final class PrivateServer: Sendable {
     /// Begins the server's life. Call it once: a second one finds the directory in use by the first, and says so as an event.
     package func start() {
         let (options, stopRequest, onEvent) = (options, stopRequest, onEvent)
-        let started = SpawningThread.run {
+        let started = SystemThread.run {
             var life = ServerLife(options: options, stop: stopRequest, report: onEvent)
             life.run()
         }

@@ -1,3 +1,4 @@
+import ClusterModel
 import Glibc
 
 /// The log that mariadbd and mariadb-install-db write to as their standard output and error; appended, one old one kept.
@@ -5,6 +6,7 @@ final class ServerLog {
     static let rotateAtBytes = 16 << 20
     static let lastLinesMax = 15
     private static let lineBytesMax = 500
+    private static let tailBytesMax = 64 << 10
     private static let readBytesMax = 1 << 20
 
     let descriptor: Int32
@@ -25,14 +27,19 @@ final class ServerLog {
 
     var bytes: Int { Self.size(path) }
 
-    /// The last lines of this run.
+    /// The last lines of this run, to be read by the node and shown to nobody.
+    func lastLinesAsWritten() -> [String] { lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
+
+    /// The same without statements and values, as all that follows.
     func lastLines() -> [String] {
-        lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax)
+        let offset = max(start, bytes - Self.tailBytesMax)
+        return ServerMessage.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == start).suffix(Self.lastLinesMax)
+            .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
     }
 
     /// The first lines of this run that tell of an error.
     func errorLines() -> [String] {
-        Array(lines(from: start).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax))
+        lines(from: start).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessage.withoutValues($0) }
     }
 
     /// The error that stopped the `--init-file`, if one did: such a line carries no time, only `ERROR: ` and a number. It comes just before
@@ -40,11 +47,12 @@ final class ServerLog {
     func initFileError() -> String? {
         let marker = "ERROR: "
         return lines(from: max(start, bytes - Self.readBytesMax)).first { $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true }
+            .map { ServerMessage.withoutValues($0) }
     }
 
-    private func lines(from offset: Int) -> [String] {
+    private func lines(from offset: Int, eachBytesMax: Int = lineBytesMax) -> [String] {
         let bytes = System.read(path, from: offset, bytesMax: Self.readBytesMax) ?? []
-        return bytes.split(separator: 0x0A).map { String(decoding: $0.prefix(Self.lineBytesMax), as: UTF8.self) }
+        return bytes.split(separator: 0x0A).map { String(decoding: $0.prefix(eachBytesMax), as: UTF8.self) }
     }
 
     private static func size(_ path: String) -> Int {

@@ -1,4 +1,5 @@
 import Glibc
+import SystemIO
 
 /// Why there is no private server. The description is for people: what failed, why, what to do.
 package enum ServerProblem: Error, Sendable, Equatable, CustomStringConvertible {
@@ -70,5 +71,15 @@ package enum ServerProblem: Error, Sendable, Equatable, CustomStringConvertible 
         case EMFILE, ENFILE: "; raise the limit of open files"
         default: ""
         }
+    }
+}
+
+extension SystemThread {
+    /// Runs `body`; `failed` hears what it throws, or that there is no thread for it.
+    static func run(failed: @escaping @Sendable (ServerProblem) -> Void, _ body: @escaping @Sendable () throws(ServerProblem) -> Void) {
+        let code = run {
+            do throws(ServerProblem) { try body() } catch { failed(error) }
+        }
+        if let code { failed(.system(trying: "start", path: "a thread", code: code)) }
     }
 }

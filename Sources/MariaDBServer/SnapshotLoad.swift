@@ -1,4 +1,5 @@
 import Glibc
+import SystemIO
 
 /// Has the client program run a spooled snapshot's statements on a server, without a word in its binlog. `start()` once; letting go of it, or
 /// `cancel()`, ends the program. All work is done on a thread of its own.
@@ -23,7 +24,7 @@ package final class SnapshotLoad: Sendable {
 
     package func start() {
         let (directory, login, stop, onEnd) = (directory, login, stop, onEnd)
-        SpawningThread.run(failed: { onEnd($0) }) { () throws(ServerProblem) in
+        SystemThread.run(failed: { onEnd($0) }) { () throws(ServerProblem) in
             if try Self.run(directory, login, stop) { onEnd(nil) }
         }
     }

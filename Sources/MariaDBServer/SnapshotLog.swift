@@ -4,7 +4,7 @@ import ClusterModel
 enum SnapshotLog {
     /// The program ended well and says so itself.
     static func check(_ log: ServerLog, program: String, how: String) throws(ServerProblem) {
-        guard how == ChildProcess.success, log.lastLines().contains(where: { $0.hasSuffix("completed OK!") }) else {
+        guard how == ChildProcess.success, log.lastLinesAsWritten().contains(where: { $0.hasSuffix("completed OK!") }) else {
             throw .snapshotFailed(program: program, how: how, lastLogLines: log.lastLines())
         }
     }
@@ -12,7 +12,7 @@ enum SnapshotLog {
     /// From `… GTID of the last change '0-1-5'`; nil where there is none.
     static func position(_ log: ServerLog) -> Position? {
         let marker = "GTID of the last change '"
-        for line in log.lastLines().reversed() {
+        for line in log.lastLinesAsWritten().reversed() {
             guard let start = line.firstRange(of: marker)?.upperBound else { continue }
             return position(list: line[start...].prefix { $0 != "'" })
         }

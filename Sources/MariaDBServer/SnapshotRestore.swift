@@ -1,6 +1,7 @@
 package import ClusterModel
 import Glibc
 import Synchronization
+import SystemIO
 
 /// Makes a data directory of a snapshot's stream, beside the database that is there: unpacks it, compares it with what was sent, has
 /// mariadb-backup finish it, and leaves it ready for `SnapshotFiles.swap()`.
@@ -55,7 +56,7 @@ package final class SnapshotRestore: Sendable {
     /// Begins. Call it once.
     package func start() {
         let (directory, digest, stop, inbox, onEvent) = (directory, digest, stop, inbox, onEvent)
-        SpawningThread.run(failed: { onEvent(.failed($0)) }) { () throws(ServerProblem) in
+        SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(ServerProblem) in
             try Work(files: try SnapshotFiles(directory: directory), digest: digest, stop: stop, inbox: inbox, report: onEvent).run()
         }
     }

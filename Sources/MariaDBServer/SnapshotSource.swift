@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import Synchronization
+import SystemIO
 
 /// Where a running server is, and how a copy of it is made.
 package struct SnapshotSourceOptions: Sendable {
@@ -64,7 +65,7 @@ package final class SnapshotSource: Sendable {
     /// Begins the copy. Call it once.
     package func start() {
         let (options, digest, stop, asked, onEvent) = (options, digest, stop, asked, onEvent)
-        SpawningThread.run(failed: { onEvent(.failed($0)) }) { () throws(ServerProblem) in
+        SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(ServerProblem) in
             try SnapshotCopy(options: options, digest: digest, stop: stop, asked: asked, report: onEvent).run()
         }
     }

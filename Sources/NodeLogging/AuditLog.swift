@@ -9,7 +9,7 @@ package final class AuditLog: Sendable {
     /// This process's.
     package static let node = AuditLog()
     /// Its slow statements are kept in the same way.
-    package static let slow = AuditLog()
+    package static let slow = AuditLog(name: "slow log")
 
     package struct Event: Sendable, Equatable {
         package let time: String
@@ -24,6 +24,7 @@ package final class AuditLog: Sendable {
     static let lastMax = 100
     /// Lines that wait for a disk that hangs; what comes beyond is counted.
     private static let waitingMax = 1000
+    private static let retryMs = 1000
     private static let valueBytesMax = 1024
     /// Of the end of a file that was there before.
     private static let readBytesMax = 64 << 10
@@ -45,14 +46,16 @@ package final class AuditLog: Sendable {
         var bytes = 0
         /// It may end within a line.
         var isBroken = false
+        var willRetry = false
     }
 
+    private let name: String
     private let state = Mutex(State())
     private let file = File()
     private let overflow = File()
     private let queue = DispatchQueue(label: "ddbnode.audit")
 
-    package init() {}
+    package init(name: String = "audit log") { self.name = name }
 
     /// `listener` hears of what is added from now on, on the thread that adds it; not of what anybody can cause.
     package func listen(_ listener: @escaping @Sendable (Event) -> Void) { state.withLock { $0.listener = listener } }
@@ -110,13 +113,14 @@ package final class AuditLog: Sendable {
 
     // MARK: The file
 
-    private func write(_ fields: [(String, String)], isAnybodys: Bool) {
+    /// - Parameter fields: nil: only how many lines are missing.
+    private func write(_ fields: [(String, String)]?, isAnybodys: Bool) {
         let (dropped, bytesMax) = state.withLock { state in
-            state.waiting -= 1
+            if fields != nil { state.waiting -= 1 }
             defer { state.dropped = 0 }
             return (state.dropped, state.bytesMax ?? 0)
         }
-        var lines = LineLogHandler.json(fields) + "\n"
+        var lines = fields.map { LineLogHandler.json($0) + "\n" } ?? ""
         if dropped > 0 { lines += LineLogHandler.json([("time", WallClock.text()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n" }
         let file = isAnybodys && file.bytes > bytesMax / 4 && !isMoved(file) ? overflow : file
         let bytes = Array(((file.isBroken ? "\n" : "") + lines).utf8)
@@ -132,12 +136,23 @@ package final class AuditLog: Sendable {
             file.isBroken = false
             state.withLock { $0.trouble = nil }
         } catch {
-            let words = "The audit log can't be written (\(file.path): \(error.reason))."
+            let words = "The \(name) can't be written (\(file.path): \(error.reason))."
             state.withLock { state in
                 state.trouble = words
-                state.dropped += dropped + 1
+                state.dropped += dropped + (fields == nil ? 0 : 1)
             }
             file.isBroken = true
+            retryLater(isAnybodys: isAnybodys)
+        }
+    }
+
+    /// So that `trouble` is over when its cause is, though nothing more is added.
+    private func retryLater(isAnybodys: Bool) {
+        guard !file.willRetry else { return }
+        file.willRetry = true
+        queue.asyncAfter(deadline: .now() + .milliseconds(Self.retryMs)) { [weak self] in
+            self?.file.willRetry = false
+            if self?.trouble != nil { self?.write(nil, isAnybodys: isAnybodys) }
         }
     }
 

@@ -66,9 +66,17 @@ import SystemIO
     }
 
     private func listen(_ address: NodeAddress) throws(SystemError) -> NodeAddress {
-        let listener = try Listener(node.context.loop, host: address.host, port: address.port, accepted: accepted, exhausted: exhausted)
-        listeners.append(listener)
-        return NodeAddress(host: address.host, port: listener.port)
+        let bound = try Listener.Bound(host: address.host, port: address.port)
+        switch front {
+        case .mysql: listeners.append(try Listener(node.context.loop, bound, accepted: accepted, exhausted: exhausted))
+        case .http:
+            node.clients.serveHTTP { [observer = node.observer, feed = node.feed] in
+                do throws(SystemError) { try HTTPDoor($0, observer, feed).listen(bound) } catch {
+                    $0.log.error("HTTP clients are not served; restart the node", ["address": "\(address)", "error": error.reason])
+                }
+            }
+        }
+        return NodeAddress(host: address.host, port: bound.port)
     }
 
     /// One that an earlier process left there is replaced, and nothing else.
@@ -91,22 +99,15 @@ import SystemIO
 
     private func accepted(_ descriptor: Int32) {
         guard node.clients.common.arrives(descriptor) else { return _ = Glibc.close(descriptor) }
-        switch front {
-        case .mysql:
-            node.clients.serve {
-                $0.common.arrived()
-                MySQLDoor($0).accepted(descriptor)
-            }
-        case .http:
-            node.clients.serveHTTP { [observer = node.observer, feed = node.feed] in
-                $0.common.arrived()
-                HTTPDoor($0, observer, feed).accepted(descriptor)
-            }
+        node.clients.serve {
+            $0.common.arrived()
+            MySQLDoor($0).accepted(descriptor)
         }
     }
 
     private func exhausted(_ error: SystemError) { node.clients.ranOut(of: .descriptors) }
 
+    /// Those of HTTP stay to the end.
     func close() {
         for listener in listeners { listener.close() }
         listeners = []

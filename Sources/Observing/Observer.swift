@@ -33,7 +33,9 @@ package import Telemetry
     private let startedMs = Int(WallClock.milliseconds())
 
     package private(set) lazy var report = Paced<NodeReport>(context.loop, restMs: 5) { [unowned self] in $0(host.report) }
-    package private(set) lazy var metrics = Paced<NodeMetrics>(context.loop, restMs: 20) { [unowned self] in $0(measure()) }
+    package private(set) lazy var metrics = Paced<SharedText>(context.loop, restMs: 100) { [unowned self] done in
+        done(SharedText { [metrics = measure()] in Array(metrics.text.utf8) })
+    }
     package private(set) lazy var cluster = Paced<ClusterPicture>(context.loop, restMs: 200) { [unowned self] done in
         askAll(.report, milliseconds: Self.reportMs) { [self] answers in
             done(picture(answers.filter { $0.node != context.id }.compactMap { $0.rows.flatMap { NodeReport(rows: $0) } }))

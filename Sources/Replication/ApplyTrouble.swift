@@ -38,7 +38,7 @@ package enum ApplyErrorKind: Equatable, Sendable {
 package struct ApplyTrouble: Equatable, Sendable {
     /// MariaDB's error number; 0: its threads stopped without one.
     package let error: Int
-    /// MariaDB's message: it names the statement, or the table and the row's event.
+    /// MariaDB's message: it names the table or the database, but no statement and no value.
     package let words: String
     /// The last transaction that the database has applied: the one that follows can't be.
     package let after: Position

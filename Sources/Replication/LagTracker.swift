@@ -15,8 +15,11 @@ package struct LagTracker: Sendable {
             guard last.position < position, nowMs - last.atMs >= Self.everyMs else { return }
         }
         samples.append((position, nowMs))
-        // Every other one goes: the lag of a slave far behind is told more coarsely.
-        if samples.count > Self.samplesMax { samples = samples.enumerated().filter { $0.offset % 2 == 0 }.map(\.element) }
+        guard samples.count > Self.samplesMax else { return }
+        // The older, the fewer stay: any lag is told to within a sixteenth, and a year takes some 600.
+        samples = samples.reduce(into: []) { kept, next in
+            if kept.last.map({ next.atMs - $0.atMs >= (nowMs - next.atMs) / 32 }) ?? true { kept.append(next) }
+        }
     }
 
     /// Milliseconds since the master passed the first position that a node at `applied` lacks; 0 when it lacks nothing known.

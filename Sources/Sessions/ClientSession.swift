@@ -32,7 +32,7 @@ package final class ClientSession: TurnEndWork {
     /// The slave that passes it on, where that said so.
     var slave: NodeID?
     /// How long the statement at hand may wait for a master, by the loop's clock.
-    private var waitsUntilMs = 0
+    var waitsUntilMs = 0
     var queue = RequestQueue()
     /// What it holds of requests, as counted among all clients'.
     var countedBytes = 0

@@ -51,6 +51,8 @@ extension ClientSession {
 extension ReplyError {
     /// ER_CONNECTION_KILLED, as the server has it; the front end then closes.
     fileprivate static let killed = ReplyError(number: 1927, state: "70100", message: Array("Connection was killed".utf8))
+    /// ER_QUERY_INTERRUPTED
+    fileprivate static let interrupted = ReplyError(number: 1317, state: "70100", message: Array("Query execution was interrupted".utf8))
 }
 
 extension ClientService {
@@ -63,10 +65,16 @@ extension ClientService {
 }
 
 extension ClientSession {
-    /// Ends what it runs in this node's database.
+    /// Ends the statement at hand. One that waits for a master or a connection is answered as when its time for that is over.
     package func endStatement() {
+        waitsUntilMs = 0
         if let running = local.running {
             service.lookups.query("KILL SOFT QUERY \(running.connectionID)") { _ in }
+        } else if let ticket = local.ticket {
+            service.pool.waitedTooLong(ticket)
+        } else if !isReplica, let wait = appliedWait.take() {
+            service.applied.cancel(wait)
+            answer(.interrupted)
         } else {
             forwarded?.endStatement()
         }
@@ -88,7 +96,7 @@ extension ClientSession {
                     if let error { return self?.answer(error) ?? () }
                     var anybodys = kill
                     anybodys.user = nil
-                    self?.kill(anybodys, isOnRecord: isOnRecord)
+                    self?.kill(anybodys, isOnRecord: true)
                 }
             }
         }

@@ -42,7 +42,8 @@ package struct ClusterPicture: Sendable {
         }
         guard let count = master.tolerated, count > 0 else { return (.warning, "Writes work, but one more failure and writes stop.") }
         let words = "Any \(count == 1 ? "one node" : "\(count) nodes") may fail, and writes go on."
-        return ids.contains { problem(of: $0) != nil } ? (.warning, "Writes work. \(words)") : (.well, "All is well. \(words)")
+        return ids.contains { problem(of: $0) != nil }
+            ? (.warning, "Writes work, but not every node is well. \(words)") : (.well, "All is well. \(words)")
     }
 
     /// What is wrong with that node, as the end of a sentence.
@@ -55,7 +56,7 @@ package struct ClusterPicture: Sendable {
         if !Self.usualStates.contains(node.state) { return "is in the state \(node.state)" }
         if !node.isServing { return "serves no clients" }
         if let lag = node.lagMs, lag > Self.lagMs { return "is \(lag / 1000) s behind the master" }
-        if node.lagMs == nil, !node.isMaster, !node.isWitness { return "is catching up" }
+        if node.lagMs == nil, !node.isMaster, !node.isWitness { return "is behind the master since its start" }
         if node.isPaused { return "has failover paused" }
         return node.troubles.isEmpty ? nil : "needs attention"
     }

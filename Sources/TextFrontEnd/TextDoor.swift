@@ -39,7 +39,7 @@ package struct TextDoor {
             } else {
                 let newcomer = Newcomer(self, channel, lacks: isReserved ? .descriptors : .places)
                 try channel.start(newcomer)
-                service.newcomers.enter(newcomer, placesMax: service.common.newcomersMax) { [unowned newcomer] _ in
+                service.newcomers.enter(newcomer, of: PeerHost(of: descriptor), placesMax: service.common.newcomersMax) { [unowned newcomer] _ in
                     newcomer.turnAway()
                 }
             }

@@ -129,7 +129,7 @@ package import Verification
         // Redefined since the snapshot; gone; a column or a key gone; locked for a change; its tablespace or its view's tables gone.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .redefined(error.text)
         case 1969: return .failed("a read took longer than \(ChecksumSQL.statementSeconds) s, a whole table \(ChecksumSQL.wholeTableSeconds) s")
-        default: return .failed("\(error)")
+        default: return .failed(ServerMessage.withoutValues("\(error)"))
         }
     }
 

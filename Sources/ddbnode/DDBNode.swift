@@ -5,6 +5,7 @@ import Glibc
 import NodeConfig
 import NodeLogging
 import NodeRuntime
+import SystemIO
 
 /// `ddbnode --role …`: runs a node.
 struct DDBNode: ParsableCommand {
@@ -72,23 +73,11 @@ struct DDBNode: ParsableCommand {
     }
 }
 
-/// Carries the options to the console's thread.
-private final class Box: Sendable {
-    let options: ConsoleOptions
-    init(_ options: ConsoleOptions) { self.options = options }
-}
-
 /// The prompt of a node that runs in a terminal: on a thread of its own, since it waits for somebody to type.
 private func openConsole(_ place: NodePlace) {
-    let options = Box(ConsoleOptions(place: place, insideNode: true))
-    var thread = pthread_t()
-    let started = pthread_create(
-        &thread, nil,
-        { argument in
-            if let argument { _ = runConsole(Unmanaged<Box>.fromOpaque(argument).takeRetainedValue().options) }
-            return nil
-        }, Unmanaged.passRetained(options).toOpaque())
-    if started != 0 { LogWriter.standardError.write("ddbnode: no console: \(String(cString: strerror(started)))\n") }
+    let options = ConsoleOptions(place: place, insideNode: true)
+    guard let error = SystemThread.run({ _ = runConsole(options) }) else { return }
+    LogWriter.standardError.write("ddbnode: no console: \(String(cString: strerror(error)))\n")
 }
 
 /// The settings; when they are wrong, all that is wrong goes to standard error.

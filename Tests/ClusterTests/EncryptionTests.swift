@@ -157,7 +157,8 @@ extension WholeClusters {
         @Test func `who knows the secret, or has an operator's certificate, needs no account, and all that is on record`() throws {
             let secret = "0123456789abcdef"
             try Cluster.withAccounts(
-                ["cluster": #"{"name": "shop", "secret": "\#(secret)"}"#], making: ["CREATE USER app@localhost IDENTIFIED BY 'p'"]
+                NodeProcess.web.merging(["cluster": #"{"name": "shop", "secret": "\#(secret)"}"#]) { $1 },
+                making: ["CREATE USER app@localhost IDENTIFIED BY 'p'"]
             ) {
                 cluster in
                 try Self.makeCertificates(in: cluster.root, for: ["anna", "bob"])
@@ -174,6 +175,8 @@ extension WholeClusters {
                 #expect(say(".whoami", certificate("anna")).contains("operator=yes"))
                 #expect(say(".whoami", certificate("bob")).contains("AUTH-REQUIRED"))
                 #expect(say(".whoami", "--secret-file secret").contains("by=secret"))
+                let files = ["anna", "bob"].map { "--cert \(cluster.root)/\($0).pem --key \(cluster.root)/\($0).key" }
+                #expect(files.map { master.http("/history", $0, scheme: "https").status } == [200, 401])
                 #expect(say(".whoami", "--secret-file wrong").contains("cannot connect"))
                 #expect(say(".whoami", "--user app --password-file p").contains("user=app from=local by=password tls=off operator=no"))
                 try master.killDatabase()

@@ -15,13 +15,13 @@ struct Damage: Sendable, CustomTestStringConvertible {
             testDescription: "a row that is updated is gone", onSlave: "SET sql_log_bin=0; DELETE FROM d.t WHERE id = 1",
             onMaster: "UPDATE d.t SET v = 9 WHERE id = 1", error: 1032),
         Damage(
-            testDescription: "a row is there already", onSlave: "SET sql_log_bin=0; INSERT INTO d.t VALUES (5, 55)",
-            onMaster: "INSERT INTO d.t VALUES (5, 5)", error: 1062),
+            testDescription: "a row is there already", onSlave: "SET sql_log_bin=0; INSERT INTO d.t VALUES (987654321, 55)",
+            onMaster: "INSERT INTO d.t VALUES (987654321, 5)", error: 1062),
         Damage(
             testDescription: "a table is gone", onSlave: "SET sql_log_bin=0; DROP TABLE d.t", onMaster: "INSERT INTO d.t VALUES (5, 5)", error: 1146),
         Damage(
             testDescription: "a definition does not fit", onSlave: "SET sql_log_bin=0; ALTER TABLE d.t DROP COLUMN v",
-            onMaster: "ALTER TABLE d.t MODIFY COLUMN v BIGINT", error: 1054),
+            onMaster: "ALTER TABLE d.t MODIFY COLUMN v BIGINT DEFAULT 987654321", error: 1054),
         Damage(
             testDescription: "a column has another type", onSlave: "SET sql_log_bin=0; ALTER TABLE d.t MODIFY COLUMN v VARCHAR(20)",
             onMaster: "INSERT INTO d.t VALUES (5, 5)", error: 1677),
@@ -50,6 +50,8 @@ extension WholeClusters {
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 try cluster.requireSameEverywhere()
                 #expect(slave.logText.contains("can't apply what its master could") && slave.logText.contains("error_number=\(damage.error)"))
+                let record = try #require(Processes.text(ofFile: slave.data + "/audit.log"))
+                #expect(!(slave.logText + record).contains("987654321"), "a value, which could be a password")
                 try waitUntil("it is well") { try slave.status("health").contains("All is well") }
                 #expect(try slave.status("applier") == "running")
                 #expect(try slave.status("rebuilds") == "1")

@@ -153,6 +153,9 @@ extension WholeClusters {
                 #expect(node.http("/restart", "-X POST -H 'Host: example.org'").status == 403)
                 try Processes.write("{", to: node.configuration)
                 #expect(["/reload", "/restart"].map { node.http($0, "-X POST").status } == [400, 400])
+                node.settings["tls"] = #"{"certificate": "/dev/null", "key": "/dev/null"}"#
+                try node.writeConfiguration()
+                #expect(node.http("/restart", "-X POST").status == 400)
                 node.settings.merge(["loops": "2", "tls": #"{"clients": "require"}"#]) { $1 }
                 try node.writeConfiguration()
                 #expect(node.http("/reload", "-X POST").body.contains(#"{"changed":"tls.clients","need_restart":"loops"}"#))
@@ -165,15 +168,72 @@ extension WholeClusters {
                 #expect(node.isRunning)
 
                 let port = node.webPort
+                let balancer = try Client(port: port, from: 2)
                 let strangers = try (0..<300).map { _ in try Client(port: port) }
                 try strangers[299].send("GET /primary HT")
                 #expect(node.http("/primary").status == 200)
                 try waitUntil("the oldest has made room", within: 5) { strangers[0].isClosedByPeer }
+                try balancer.send("GET /primary HTTP/1.1\r\n\r\n")
+                #expect(try balancer.line().contains("200 OK"), "but not another host's")
                 let pages = try (0..<33).map { _ in try Client(port: port) }
                 for page in pages { try page.send("GET /live HTTP/1.1\r\n\r\n") }
                 #expect(try pages.count { try $0.line().contains("200 OK") } == 32)
                 try waitUntil("the last one's time is over", within: 20) { strangers[299].isClosedByPeer }
                 #expect(try node.stop() == 0)
+            }
+        }
+
+        @Test func `a statement is killed whatever it waits for, and a slow log that can't be written is told`() throws {
+            let settings = ["pool": #"{"connectionsMax": 2}"#, "failover": #"{"clientWaitMs": 600000}"#, "log": #"{"slowMs": 1}"#]
+            try Cluster.run(slaves: 1, settings) { cluster in
+                let (master, slave) = (cluster.master, cluster.slave(1))
+                func killed(_ sql: String, on node: NodeProcess, waitingFor what: String) throws -> String? {
+                    let (client, boss) = (try node.connect(), try node.connect())
+                    func waiter() throws -> String? { try boss.ok(".sessions").rows.first { $0[8]?.contains(what) ?? false }?[1] }
+                    try client.ask(sql)
+                    try boss.ok(".kill \(try waitFor("it waits for \(what)", waiter)) query")
+                    try waitUntil("it waits no more", within: 3) { try waiter() == nil }
+                    return try client.reply().error?.code
+                }
+                #expect(try killed("SELECT MASTER_GTID_WAIT('0-1-99999')", on: master, waitingFor: "to catch up") == "1317")
+                let holders = try (0..<2).map { _ in try master.connect() }
+                for holder in holders { for sql in ["BEGIN", "SET @a = 1"] { try holder.ok(sql) } }
+                #expect(try killed("DO 1", on: master, waitingFor: "the pool") == "POOL-EXHAUSTED")
+
+                let path = master.data + "/slow.log"
+                try #require(Processes.shell("ln -sf /dev/full \(path)").code == 0)
+                try holders[0].ok("DO SLEEP(0.01)")
+                try waitUntil("it is told") { try master.status("health").contains("The slow log can't be written") }
+                unlink(path)
+                try waitUntil("it is over") { try !master.status("health").contains("slow log") }
+                #expect(Processes.text(ofFile: path)?.contains("lines are missing") == true)
+
+                master.kill()
+                #expect(try killed("INSERT INTO d.t VALUES (1)", on: slave, waitingFor: "master") == "MASTER-UNREACHABLE")
+            }
+        }
+
+        @Test func `a slave that comes back hears of the pause, and is behind since it left`() throws {
+            try Cluster.run(Self.automatic.merging(["replication": #"{"peerTimeoutMs": 3000}"#]) { $1 }) { cluster in
+                try settle(cluster)
+                let (master, slave, client) = (cluster.master, cluster.slave(1), try cluster.master.connect())
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT)"] { try client.ok(sql) }
+                try cluster.waitForSlaves()
+                let reader = try slave.connect()
+                for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM d.t"] { try reader.ok(sql) }
+                try slave.hold()
+                try waitUntil("its link is closed") { try client.rows(".nodes").contains { $0.contains("away") } }
+                try client.ok("TRUNCATE d.t")
+                try client.ok("DO SLEEP(2.5)")
+                kill(slave.pid, SIGCONT)
+                let lag = try waitFor("it is back") { try master.status("slave.2").firstMatch(of: /lag_ms=(\d+)/).flatMap { Int($0.1) } }
+                #expect(lag >= 2000)
+                reader.close()
+
+                slave.kill()
+                try client.refused("NOT-READY", ".pause")
+                try slave.launch()
+                try waitUntil("it is paused") { slave.metric("failover_paused") == 1 }
             }
         }
 

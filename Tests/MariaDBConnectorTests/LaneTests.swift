@@ -204,7 +204,8 @@ import Testing
         try await onLoop { _ in
             for _ in 0..<7 { _ = pool.acquire(account: nil, database: nil, preferred: nil) { _ in } }
         }
-        try await until("a full pool") { pool.inUse == 8 }
+        // A connection counts while it is still being opened.
+        try await until("a full pool") { pool.inUse == 8 && pool.waiting == 0 }
         try await onLoop { _ in for number in 0..<20 { replies.run(lanes, "\(number)", "SELECT \(number)") } }
         try await until("the replies") { replies.order.count == 21 }
         #expect(pool.waiting == 1)

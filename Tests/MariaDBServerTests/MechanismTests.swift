@@ -1,6 +1,7 @@
 import ClusterModel
 import Glibc
 import Synchronization
+import SystemIO
 import Testing
 
 @testable import MariaDBServer
@@ -24,7 +25,7 @@ struct MechanismTests {
     @Test func `a child dies with the thread that spawned it`() async throws {
         let lab = try Lab(below: "log")
         let (path, spawned) = (lab.directory, Spawned())
-        let code = SpawningThread.run {
+        let code = SystemThread.run {
             guard let log = try? ServerLog(path: path), let child = try? ChildProcess("sleep", ["1000"], in: "/", log: log) else { return }
             spawned.pid.withLock { $0 = child.pid }
             // Never let go of: its deinit would end the child itself.

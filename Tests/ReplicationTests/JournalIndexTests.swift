@@ -61,5 +61,9 @@ private func segment(_ number: UInt32, _ after: UInt64, _ last: UInt64) -> Journ
         for step in 1...100_000 { lag.passed(at(UInt64(step)), nowMs: step * 20) }
         let told = lag.lagMs(of: .start, master: at(100_000), nowMs: 100_000 * 20)
         #expect(told >= 100_000 * 20 - 40)
+        for behind in [100, 5000, 50_000, 99_990] {
+            let told = lag.lagMs(of: at(UInt64(99_999 - behind)), master: at(100_000), nowMs: 100_000 * 20)
+            #expect((behind * 18...behind * 20).contains(told))
+        }
     }
 }

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct JudgingTests {
     /// Of a master and these others; a `voting` one is the witness, and a `silent` one streamed a while ago.
-    private func tolerated(_ states: String, copies: Int) -> Int {
+    private func tolerated(_ states: String, copies: Int, inSync: [NodeID]? = nil) -> Int {
         let all = zip((1...9).compactMap { NodeID(rawValue: $0) }, ["serving"] + states.split(separator: " ").map(String.init))
         let members = all.map { Member(id: $0, uuid: "\($0)", address: NodeAddress(host: "a", port: 1), kind: $1 == "voting" ? .witness : .voter) }
         let nodes = all.map { id, state in
@@ -14,7 +14,7 @@ import Testing
                 lastSeenMs: state == "silent" ? 1001 : 0)
         }
         let configuration = Configuration(stamp: Configuration.unknown.stamp, members: members)
-        return Redundancy(nodes, heardWithinMs: 1000).tolerated(in: configuration, copies: copies)
+        return Redundancy(nodes, heardWithinMs: 1000).tolerated(in: configuration, copies: copies, inSync: inSync)
     }
 
     @Test func `what a cluster tolerates goes by votes, copies and heirs`() {
@@ -23,6 +23,7 @@ import Testing
         for state in ["away", "silent", "apply-failed", "disk-full"] { #expect(tolerated("streaming \(state)", copies: 2) == 0) }
         #expect(tolerated("streaming streaming streaming streaming", copies: 3) == 2)
         #expect(tolerated("streaming voting", copies: 2) == 1)
+        #expect(tolerated("streaming voting", copies: 1, inSync: []) == 0)
         #expect(tolerated("taking-snapshot voting", copies: 1) == 0)
     }
 

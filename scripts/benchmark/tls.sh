@@ -39,30 +39,57 @@ compare_tls_select() {
     done
 }
 
-# Others' point selects while clients come by TLS, ask once and go: each takes a handshake.
-compare_tls_storm() {
-    local pair storm rate
-    need_gate
-    note row tls-storm 'p99 of point selects at 1000/s, beside 500 handshakes a second' 'without them' ms lower 2
-    note row tls-storm-rate 'the handshakes that were made' - 1/s higher 490
+# The same for a driver, which logs in.
+compare_tls_driver() {
+    local pair keys=$work/driver-keys
+    need_front
+    # sysbench wants these files, in the folder that it runs in.
+    mkdir -p "$keys"
+    cp "$work/front/certificate.pem" "$keys/cacert.pem"
+    openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=bench -keyout "$keys/client-key.pem" -out "$keys/client-cert.pem" 2>/dev/null
+    note row tls-driver "a driver's point selects by TLS, 16 connections" 'the same without TLS' 1/s higher 0.85
     for ((pair = 1; pair <= pairs; pair++)); do
-        progress "tls-storm: pair $pair of $pairs"
+        progress "tls-driver: pair $pair of $pairs"
+        note value tls-driver ddbnode $pair "$(cd "$keys" && rate_at front-drivers oltp_point_select 16 --mysql-ssl=on)"
+        note value tls-driver against $pair "$(rate_at front-drivers oltp_point_select 16)"
+    done
+}
+
+# compare_storm <name> <what> <address> <option of loadgen churn>...: others' point selects while 500 clients a second come and go.
+compare_storm() {
+    local name=$1 pair storm rate
+    note row "$name" "p99 of point selects at 1000/s, beside 500 $2 a second" 'without them' ms lower 2
+    note row "$name-rate" 'those that were made' - 1/s higher 490
+    for ((pair = 1; pair <= pairs; pair++)); do
+        progress "$name: pair $pair of $pairs"
         # Each makes one after another. They stand for other machines, so they get the time that is left.
         for storm in storm-{1..4}; do
-            begin_load $storm churn "$(encrypted_at gate)" --rate 125 --seconds 600
+            begin_load $storm churn "${@:3}" --rate 125 --seconds 600
             chrt --idle --all-tasks --pid 0 "$(pid_of $storm)"
         done
         load run "$(node_at gate)" --rate 1000 --connections 16 --rows "$rows" --seconds "$seconds"
-        note value tls-storm ddbnode $pair "$(calculate "$(figure p99_us) / 1000")"
+        note value "$name" ddbnode $pair "$(calculate "$(figure p99_us) / 1000")"
         rate=0
         for storm in storm-{1..4}; do
             end_load $storm
             rate=$(calculate "$rate + $(figure per_s "$(cat "$work/$storm.out")")")
         done
-        note value tls-storm-rate ddbnode $pair "$rate"
+        note value "$name-rate" ddbnode $pair "$rate"
         load run "$(node_at gate)" --rate 1000 --connections 16 --rows "$rows" --seconds "$seconds"
-        note value tls-storm against $pair "$(calculate "$(figure p99_us) / 1000")"
+        note value "$name" against $pair "$(calculate "$(figure p99_us) / 1000")"
     done
+}
+
+# Most of them ask something, too.
+compare_tls_storm() {
+    need_gate
+    compare_storm tls-storm handshakes "$(encrypted_at gate)"
+}
+
+# The node makes its key exchange and signature for each, and the generator, which shares its cores, none.
+compare_tls_hellos() {
+    need_gate
+    compare_storm tls-hellos ClientHellos "$(node_at gate)" --hello
 }
 
 compare_tls_idle() {

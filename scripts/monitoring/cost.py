@@ -1,7 +1,6 @@
 """What being looked at costs a master under full load. The dashboards' events are read and dropped: browsers run on other machines."""
 import contextlib
 import math
-import pathlib
 import re
 import socket
 import statistics
@@ -12,39 +11,50 @@ from cluster import LOGIN, end, require, sysbench
 SECONDS, DASHBOARDS, LOSS_MAX = 2, 10, 0.02
 
 
-def measure(node, is_watched, counter, seconds=SECONDS):
-    """How fast `counter` grows."""
+def cpu_seconds(process):
+    """Of all its threads. The clock is the one that clock_getcpuclockid(3) gives on Linux."""
+    return time.clock_gettime(~process.pid << 3 | 2)
+
+
+def measure(node, is_watched, counters, seconds=SECONDS):
+    """How fast each of `counters()` grows."""
     with contextlib.ExitStack() as stack:
         streams = [stack.enter_context(socket.create_connection((node.host, node.http), 10)) for _ in range(DASHBOARDS * is_watched)]
         for stream in streams:
             stream.sendall(f"GET /live HTTP/1.1\r\nAuthorization: {LOGIN['Authorization']}\r\n\r\n".encode())
         # Until they have logged in and have the past, or the node has noticed that they left.
         time.sleep(1)
-        before, began = counter(), time.monotonic()
+        before, began = counters(), time.monotonic()
         for _ in range(seconds):
+            time.sleep(0.5)
             require(not is_watched or node.fetch("/metrics"), "no metrics")
-            time.sleep(1)
+            time.sleep(0.5)
             require(all(b"event: " in stream.recv(1 << 22) for stream in streams), "a dashboard gets no events")
-        return (counter() - before) / (time.monotonic() - began)
+        return [(last - first) / (time.monotonic() - began) for first, last in zip(before, counters())]
+
+
+def judge(what, ratios):
+    logs = [math.log(ratio) for ratio in ratios]
+    ratio, error = math.exp(statistics.mean(logs)), 2 * statistics.stdev(logs) / len(logs) ** 0.5
+    verdict = "under" if ratio - error >= 1 - LOSS_MAX else "over" if ratio + error < 1 - LOSS_MAX else "too noisy to tell from"
+    print(f"cost: {what}, watched against unwatched: {ratio:.3f} ± {error:.3f} in {len(logs)} pairs: the loss is {verdict} {LOSS_MAX:.0%}")
+    return verdict
 
 
 def run(cluster, options):
     master = cluster.master()
-
-    def statements():
-        return int(re.search(r'statement_duration_seconds_count{class="read"} (\d+)', master.fetch("/metrics"))[1])
-
-    def ticks():
-        return sum(map(int, pathlib.Path(f"/proc/{master.process.pid}/stat").read_text().split()[13:15]))
-
-    print(f"cost: {measure(master, True, ticks, 20) - measure(master, False, ticks, 20):.2f} % of one core of an idle master")
+    [watched], [unwatched] = (measure(master, is_watched, lambda: [cpu_seconds(master.process)], 20) for is_watched in (True, False))
+    print(f"cost: {watched - unwatched:.2%} of one core of an idle master")
     load = cluster.start("selects", sysbench(master.host, master.mysql, "--threads=16", f"--time={options.pairs * 10 + 60}", "oltp_point_select", "run"))
-    logs = []
+
+    # sysbench does the same work for each answer. Its CPU time so counts answers in a unit that goes with the speed of a machine that others use, too.
+    def counters():
+        return int(re.search(r'statement_duration_seconds_count{class="read"} (\d+)', master.fetch("/metrics"))[1]), cpu_seconds(load)
+
+    pairs = []
     for pair in range(options.pairs):
-        rates = {is_watched: measure(master, is_watched, statements) for is_watched in (pair % 2 == 0, pair % 2 == 1)}
-        logs.append(math.log(rates[True] / rates[False]))
+        rates = {is_watched: measure(master, is_watched, counters) for is_watched in (pair % 2 == 0, pair % 2 == 1)}
+        pairs.append([one / other for one, other in zip(rates[True], rates[False])])
     end(load)
-    ratio, error = math.exp(statistics.mean(logs)), 2 * statistics.stdev(logs) / len(logs) ** 0.5
-    verdict = "under" if ratio - error >= 1 - LOSS_MAX else "over" if ratio + error < 1 - LOSS_MAX else "too noisy to tell from"
-    print(f"cost: watched, it answers {ratio:.3f} ± {error:.3f} of what it does unwatched, in {options.pairs} pairs: the loss is {verdict} {LOSS_MAX:.0%}")
-    require(verdict != "over", "being watched costs too much")
+    verdicts = [judge(what, ratios) for what, ratios in zip(("answers", "answers by the client's CPU time"), zip(*pairs))]
+    require("over" not in verdicts, "being watched costs too much")

@@ -36,6 +36,10 @@ int ddb_event(void);
 /* How many cores this process may run on. */
 int ddb_core_count(void);
 
+// Names the calling thread, and asks the scheduler that it push no other aside when it wakes and, from Linux 6.12 on, be pushed aside by others that do.
+// Its share of the cores stays. A hint: where it is refused, the thread runs as any other. Source: sched(7), sched_setattr(2).
+void ddb_give_way(const char *name);
+
 // A descriptor (pidfd) that becomes readable when the process ends, whoever its parent is, and never means another process that was
 // given the same number later. -1 with errno.
 int ddb_process_descriptor(pid_t process);

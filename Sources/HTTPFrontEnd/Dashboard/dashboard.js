@@ -16,7 +16,7 @@ const PLOTS = [
 ];
 
 let cluster = null, events = [], heardAt = Date.now(), source = null, limited = "";
-const samples = new Map(), digests = new Map();
+const samples = new Map(), digests = new Map(), answeredAt = new Map();
 
 // MARK: Words
 
@@ -85,7 +85,9 @@ function card(node) {
   const level = !node.problem ? "well" : node.state === "unreachable" ? "critical" : "warning";
   const master = cluster.members.find(other => other.role === "leader" && other.timeline === node.timeline);
   const work = node.role === "leader" ? "takes the writes" : node.role === "witness" ? "votes" : master ? `follows node ${master.name}` : "serves reads";
-  const facts = [["address", node.address], ["SQL at", node.port && `${node.host}:${node.port}`],
+  if (level !== "critical") answeredAt.set(node.name, heardAt);
+  const facts = [["address", node.address], ["last seen", level === "critical" && answeredAt.has(node.name) ? clock(answeredAt.get(node.name)) : null],
+    ["SQL at", node.port && `${node.host}:${node.port}`],
     ["clients", node.clients], ["lag", node.lag_ms == null ? null : duration(node.lag_ms)]];
   return make("article", {class: `card ${level}`},
     make("header", {}, make("h3", {}, link(node)), make("span", {class: `role ${node.role}`}, ROLES[node.role] ?? node.role)),

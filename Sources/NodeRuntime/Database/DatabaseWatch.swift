@@ -148,7 +148,7 @@ import Sessions
             self.node.control.query("SET SESSION sql_log_bin=1") { _ in }
             if case .failure(let error) = result {
                 guard replacing else { return self.makeAccounts(replacing: true) }
-                return self.node.log.error("the node's accounts could not be made again", ["why": "\(error)"])
+                return self.node.log.error("the node's accounts could not be made again", ["why": ServerMessage.withoutValues("\(error)")])
             }
             self.node.control.query(Self.accounts) { [weak self] result in
                 guard let self, case .success(let found) = result else { return }

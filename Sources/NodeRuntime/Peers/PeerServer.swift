@@ -40,7 +40,7 @@ import Verifying
     func begin(rest: [UInt8]) {
         node.askers[ObjectIdentifier(self)] = self
         guard node.context.admits(channel) else { return perform(link.refuse(.plain)) }
-        node.unproven.enter(self, placesMax: Doorstep.unprovenMax) { [weak self] _ in self?.channel.close() }
+        node.unproven.enter(self, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak self] _ in self?.channel.close() }
         perform(link.opening)
         rest.withUnsafeBytes { received($0) }
         tickLater()
