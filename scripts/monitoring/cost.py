@@ -11,9 +11,9 @@ from cluster import LOGIN, end, require, sysbench
 SECONDS, DASHBOARDS, LOSS_MAX = 2, 10, 0.02
 
 
-def cpu_seconds(process):
-    """Of all its threads. The clock is the one that clock_getcpuclockid(3) gives on Linux."""
-    return time.clock_gettime(~process.pid << 3 | 2)
+def cpu_seconds(*pids):
+    """Of all their threads. The clock is the one that clock_getcpuclockid(3) gives on Linux."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 def measure(node, is_watched, counters, seconds=SECONDS):
@@ -43,18 +43,24 @@ def judge(what, ratios):
 
 def run(cluster, options):
     master = cluster.master()
-    [watched], [unwatched] = (measure(master, is_watched, lambda: [cpu_seconds(master.process)], 20) for is_watched in (True, False))
+    [watched], [unwatched] = (measure(master, is_watched, lambda: [cpu_seconds(master.process.pid)], 20) for is_watched in (True, False))
     print(f"cost: {watched - unwatched:.2%} of one core of an idle master")
     load = cluster.start("selects", sysbench(master.host, master.mysql, "--threads=16", f"--time={options.pairs * 10 + 60}", "oltp_point_select", "run"))
 
-    # sysbench does the same work for each answer. Its CPU time so counts answers in a unit that goes with the speed of a machine that others use, too.
     def counters():
-        return int(re.search(r'statement_duration_seconds_count{class="read"} (\d+)', master.fetch("/metrics"))[1]), cpu_seconds(load)
+        answers = int(re.search(r'statement_duration_seconds_count{class="read"} (\d+)', master.fetch("/metrics"))[1])
+        return answers, cpu_seconds(load.pid, master.database()), cpu_seconds(*(node.process.pid for node in cluster.nodes))
+
+    # Client and database do the same for each answer, watched or not: so on full cores the throughput goes with their share of the CPU time. That
+    # share does not change with the speed of a machine that others use, too.
+    def figures(is_watched):
+        answers, useful, nodes = measure(master, is_watched, counters)
+        return answers, useful / (useful + nodes)
 
     pairs = []
     for pair in range(options.pairs):
-        rates = {is_watched: measure(master, is_watched, counters) for is_watched in (pair % 2 == 0, pair % 2 == 1)}
-        pairs.append([one / other for one, other in zip(rates[True], rates[False])])
+        found = {is_watched: figures(is_watched) for is_watched in (pair % 2 == 0, pair % 2 == 1)}
+        pairs.append([one / other for one, other in zip(found[True], found[False])])
     end(load)
-    verdicts = [judge(what, ratios) for what, ratios in zip(("answers", "answers by the client's CPU time"), zip(*pairs))]
+    verdicts = [judge(what, ratios) for what, ratios in zip(("answers", "the share of CPU time left to client and database"), zip(*pairs))]
     require("over" not in verdicts, "being watched costs too much")
