@@ -360,7 +360,10 @@ package final class ConnectionPool {
 
     // MARK: Ending
 
-    private func closeIdle() { for connection in idle.takeAll(where: { _, _ in true }) { close(connection) } }
+    /// - Parameter account: nil: all.
+    func closeIdle(of account: DatabaseAccount? = nil) {
+        for connection in idle.takeAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
+    }
 
     private func trimLater() {
         loop.after(milliseconds: max(1000, limits.idleMs / 4)) { [weak self] in

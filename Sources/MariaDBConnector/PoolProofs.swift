@@ -2,7 +2,7 @@ import EventLoop
 
 /// Logins that prove who a client is.
 extension ConnectionPool {
-    /// Proves an account by a login of its own, never by a connection that is there already; the connection then serves as any other.
+    /// Proves an account by a login of its own, never by a connection that is there already; that is closed again, since it counts against the account's limit.
     ///
     /// Only a password proves a client: accounts that the server trusts for the node's own sake, and the node's accounts, are refused.
     /// - Parameters:
@@ -12,13 +12,15 @@ extension ConnectionPool {
         _ account: DatabaseAccount, asking question: String? = nil, done: @escaping (Result<DatabaseError?, PoolError>) -> Void
     ) {
         prove(account, question, nil) { [self] result in
-            // Who asks only wants to know.
-            if case .success(let login) = result, let own = login.connection { discard(own) }
+            if case .success(let login) = result {
+                if let own = login.connection { discard(own) } else { closeIdle(of: login.account) }
+            }
             done(result.map(\.answer))
         }
     }
 
-    /// The same for a client that answers the server's questions itself. The node's own system user may have a `unix_socket` account, too.
+    /// The same for a client that answers the server's questions itself; the connection then serves as any other.
+    /// The node's own system user may have a `unix_socket` account, too.
     package func logIn(_ account: DatabaseAccount, _ relay: (any LoginRelay)?, done: @escaping (Result<ProvenLogin, PoolError>) -> Void) {
         prove(account, nil, relay, done)
     }

@@ -11,6 +11,8 @@ import Telemetry
 @LoopActor package final class LiveFeed {
     package nonisolated static let watchersMax = 32
     private static let tickMs = 500
+    /// A node that answered last time does not after this. With a tick it leaves room within the 2 s in which a fault is to be shown.
+    private static let answerMs = 700
     /// Of so many ticks, one asks for samples and digests, too.
     private static let tablesTicks = 4
     private static let digestsMax = 10
@@ -64,16 +66,19 @@ import Telemetry
         context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
     }
 
-    private func ask(_ id: NodeID, _ source: Source, _ inquiry: Inquiry, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
+    private func ask(
+        _ id: NodeID, _ source: Source, _ inquiry: Inquiry, milliseconds: Int = Observer.reportMs,
+        done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void
+    ) {
         guard id != context.id else { return observer.answer(inquiry, of: "\(id)", done: done) }
         if source.line == nil { source.line = observer.others.first { $0.id == id }.map(observer.line) }
         guard let line = source.line else { return done(nil) }
-        line.ask(inquiry.fields, milliseconds: Observer.reportMs, done: done)
+        line.ask(inquiry.fields, milliseconds: milliseconds, done: done)
     }
 
     private func poll(_ id: NodeID, _ source: Source) {
         source.isAsked = true
-        ask(id, source, .report) { [self] rows in
+        ask(id, source, .report, milliseconds: source.report == nil ? Observer.reportMs : Self.answerMs) { [self] rows in
             (source.isAsked, source.wasAsked, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
             if id != context.id { tellCluster(onlyNews: true) }
             // It may be elsewhere next time.

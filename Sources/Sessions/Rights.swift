@@ -23,7 +23,7 @@ extension ClientSession {
             guard error.number == Self.missingPrivilege else { return error.reply }
             return ReplyError(
                 .adminRefused,
-                "\(account) may not change the cluster: it lacks REPLICATION MASTER ADMIN; GRANT REPLICATION MASTER ADMIN ON *.* TO it")
+                "\(account) may not operate the cluster: it lacks REPLICATION MASTER ADMIN; GRANT REPLICATION MASTER ADMIN ON *.* TO it")
         }
     }
 
@@ -81,7 +81,7 @@ extension ClientSession {
             guard let self, self.isConnected else { return }
             switch result {
             case .success(let error): done(judge(account.user, error))
-            case .failure(.refused(let error)):
+            case .failure(.refused(let error)) where !error.isAccountsLimit:
                 let why = "the database does not let \(account.user) in any more (\(error.text))"
                 done(ReplyError(.auth, "\(why); say who you are: .auth <user> <password>"))
             case .failure(let error): done(PoolWords.reply(error))

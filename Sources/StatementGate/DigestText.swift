@@ -2,8 +2,11 @@
 package struct DigestText {
     private static let bytesMax = 1024
     package static let readBytesMax = 4096
-    private static let repeats = [("?, ?", "?, ..."), ("..., ?", "..."), ("(?), (?)", "(?)"), ("(?, ...), (?, ...)", "(?, ...)")]
-        .map { (Array($0.utf8), Array($1.utf8)) }
+    private static let repeats = [
+        ("?, ?", "?, ..."), ("..., ?", "..."), (" IN (?)", " IN (?, ...)"), (" in (?)", " in (?, ...)"), ("(?), (?)", "(?)"),
+        ("(?, ...), (?, ...)", "(?, ...)"),
+    ]
+    .map { (Array($0.utf8), Array($1.utf8)) }
 
     private var out: [UInt8] = []
     private var previous = Token()

@@ -6,7 +6,7 @@ package struct ClusterPicture: Sendable {
     package enum Level: String, Sendable { case well, warning, critical }
 
     /// A slave further behind, or a database silent for longer, is pointed out.
-    private static let lagMs = 1000
+    private static let lagMs = 750
     private static let silentMs = 750
     private static let usualStates: Set<String> = ["serving", "streaming", "catching-up", "voting"]
 
@@ -55,7 +55,7 @@ package struct ClusterPicture: Sendable {
         if !node.isMaster, !node.hearsMaster { return "hears no master" }
         if !Self.usualStates.contains(node.state) { return "is in the state \(node.state)" }
         if !node.isServing { return "serves no clients" }
-        if let lag = node.lagMs, lag > Self.lagMs { return "is \(lag / 1000) s behind the master" }
+        if let lag = node.lagMs, lag > Self.lagMs { return "is \(max(1, lag / 1000)) s behind the master" }
         if node.lagMs == nil, !node.isMaster, !node.isWitness { return "is behind the master since its start" }
         if node.isPaused { return "has failover paused" }
         return node.troubles.isEmpty ? nil : "needs attention"

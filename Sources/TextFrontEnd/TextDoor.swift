@@ -75,7 +75,9 @@ package struct TextDoor {
 
 extension ReplyError {
     static let plain = ReplyError(
-        .badRequest, "this node takes other nodes by TLS alone: upgrade the one that asks, and meanwhile set tls.nodes to \"prefer\" here")
+        .badRequest,
+        "this node takes other nodes by TLS alone: give the one that asks the secret (cluster.secretFile); where it is too old for TLS, upgrade it, and meanwhile set tls.nodes to \"prefer\" here"
+    )
     static let plainClient = ReplyError(
         .authRequired, "this node takes clients by TLS alone (tls.clients is \"require\"): use ddbnode console --tls, or openssl s_client")
     fileprivate static let stopping = ReplyError(.shuttingDown, "this node is stopping; connect to another one")

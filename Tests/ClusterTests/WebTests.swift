@@ -95,6 +95,7 @@ extension WholeClusters {
             let made = [
                 "CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY, v TEXT)", "CREATE USER app@localhost IDENTIFIED BY 'p'",
                 "GRANT ALL ON d.* TO app@localhost",
+                "GRANT REPLICATION MASTER ADMIN ON *.* TO few@localhost IDENTIFIED BY 'p' WITH MAX_USER_CONNECTIONS 4",
             ]
             try Cluster.withAccounts(NodeProcess.web.merging(["log": #"{"slowMs": 100}"#]) { $1 }, making: made) { cluster in
                 let (master, slave) = (cluster.master, cluster.slave(1))
@@ -107,6 +108,7 @@ extension WholeClusters {
                         ])
                 }
                 #expect(["-u boss:wrong", "-u boss:p"].map { master.http("/history", $0).status } == [401, 200])
+                for _ in 0..<6 { #expect(master.http("/history", "-u few:p").status == 200, "logins leave no connections behind") }
 
                 let (boss, holder, app) = (try slave.login("boss"), try master.login("boss"), try slave.login("app"))
                 for values in ["(1, 'private')", "(2, 'private'), (3, NULL)", "(1, 'again')"] { try app.run("INSERT INTO d.t VALUES \(values)") }

@@ -1,7 +1,7 @@
 "use strict";
 // What nodes tell gets into the page as text alone: names of tables and users are anybody's to choose.
 
-const HOUR = 3600000, SILENT_MS = 1500, AGAIN_MS = 2000;
+const HOUR = 3600000, SILENT_MS = 1200, AGAIN_MS = 2000;
 const SIGNS = {well: "✓", warning: "▲", critical: "✕"};
 const ROLES = {leader: "master", replica: "slave"};
 const DASHES = ["none", "7 3", "2 3", "9 3 2 3"];
