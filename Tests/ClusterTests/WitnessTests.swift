@@ -200,12 +200,15 @@ extension WholeClusters {
                 defer { second.kill() }
                 try second.launch()
                 try waitUntil("it is told why") { state(of: second).contains("two could outvote the data") }
+                // Else it may be let in before the two are seen by themselves.
+                try second.hold()
                 let words = try client.refused("NOT-READY", ".remove 2")
                 #expect(words.contains("first .remove the witness"), "\(words)")
                 try client.ok(".remove 3")
                 try waitUntil("the rest goes on as two") { try cluster.slave(1).status("members") == "1=voter 2=voter" }
                 try client.ok("INSERT INTO d.t VALUES (1)")
                 #expect(try cluster.master.status("failover").hasPrefix("by hand: of two"))
+                kill(second.pid, SIGCONT)
                 try waitUntil("the second is let in now") { try cluster.master.status("members") == "1=voter 2=voter 4=witness" }
                 try waitUntil("and records") { try second.status("in_sync") == "1,2" }
                 #expect(try witness.status("link").hasPrefix("refused: node 3 was removed"))

@@ -9,10 +9,10 @@ const DASHES = ["none", "7 3", "2 3", "9 3 2 3"];
 const STEPS = ["receiving from the master", "serving as master", "changing the master"];
 // A sample is [time, its length in ms, statements, transactions, p99 in µs, lag in ms].
 const PLOTS = [
-  ["Statements a second, by the node that clients asked", s => s[2] * 1000 / s[1], count],
-  ["Transactions applied a second", s => s[3] === null ? null : s[3] * 1000 / s[1], count],
-  ["Latency of statements, p99", s => s[4] === null ? null : s[4] / 1000, duration],
-  ["Lag behind the master", s => s[5], duration],
+  ["Statements a second, by the node that clients asked", s => s[2] * 1000 / s[1], count, mean],
+  ["Transactions applied a second", s => s[3] === null ? null : s[3] * 1000 / s[1], count, mean],
+  ["Latency of statements, p99", s => s[4] === null ? null : s[4] / 1000, duration, Math.max],
+  ["Lag behind the master", s => s[5], duration, Math.max],
 ];
 
 let cluster = null, events = [], heardAt = Date.now(), source = null, limited = "";
@@ -109,25 +109,39 @@ function showPlots() {
   if (width === undefined) showPlots();
 }
 
-function figure([title, value, words], series, start, end, width) {
+// An hour has more samples than a plot has pixels, and to draw them all keeps a slow browser from showing news. Gaps stay.
+function thinned(points, stepMs, merge) {
+  const groups = [];
+  points.forEach(([time, n], i) => {
+    if (n === null) return;
+    const goesOn = i > 0 && points[i - 1][1] !== null && time - points[i - 1][0] < 5000;
+    if (!goesOn || Math.floor(time / stepMs) !== Math.floor(points[i - 1][0] / stepMs)) groups.push([]);
+    groups.at(-1).push([time, n, goesOn]);
+  });
+  return groups.map(group => [group.at(-1)[0], merge(...group.map(point => point[1])), group[0][2]]);
+}
+function mean(...values) { return values.reduce((sum, n) => sum + n) / values.length; }
+
+function figure([title, value, words, merge], series, start, end, width) {
   const lines = series.map(([name, all]) => [name, all.filter(s => s[0] >= start).map(s => [s[0], value(s)])]);
   const most = lines.flatMap(([, points]) => points).reduce((most, point) => Math.max(most, point[1]), 1);
   const top = [1, 2, 4, 6, 10].map(step => step * 10 ** Math.floor(Math.log10(most))).find(step => step >= most);
   const x = time => (52 + (time - start) / (end - start) * (width - 56)).toFixed(1), y = n => (110 - n / top * 92).toFixed(1);
   const pen = name => ({stroke: `var(--s${(name - 1) % 4})`, "stroke-dasharray": DASHES[(name - 1) % 4]});
-  const path = points => points.map(([time, n], i) => {
-    const goesOn = i > 0 && points[i - 1][1] !== null && time - points[i - 1][0] < 5000;
-    return n === null ? "" : goesOn ? `L${x(time)} ${y(n)}` : `M${x(time) - 1} ${y(n)}h2`;
-  }).join("");
+  const stepMs = 2 ** Math.ceil(Math.log2((end - start) / width * 2));
+  const path = points => thinned(points, stepMs, merge).map(([time, n, goesOn]) => goesOn ? `L${x(time)} ${y(n)}` : `M${x(time) - 1} ${y(n)}h2`).join("");
   const now = points => points.length && end - points.at(-1)[0] < 5000 && points.at(-1)[1] !== null ? words(points.at(-1)[1]) : "–";
   const changes = events.filter(isChange).map(event => [Date.parse(event.time), event.event]).filter(([time]) => time >= start && time <= end);
+  // Those that stand close together share a label.
+  const isApart = i => !i || i === changes.length || x(changes[i][0]) - x(changes[i - 1][0]) > 64;
+  const together = i => isApart(i + 1) ? 1 : 1 + together(i + 1);
   return make("figure", {class: "card"}, make("h3", {}, title),
     make("svg", {class: "plot", role: "img", "aria-label": `${title}: at most ${words(most)}`},
       [0, top / 2, top].map(n => [make("line", {x1: 52, x2: width, y1: y(n), y2: y(n), stroke: "var(--line)"}),
         make("text", {x: 47, y: +y(n) + 4, "text-anchor": "end"}, words(n))]),
       [[start, "start"], [(start + end) / 2, "middle"], [end, "end"]].map(([time, side]) => make("text", {x: x(time), y: 126, "text-anchor": side}, clock(time))),
       changes.map(([time, name], i) => [make("line", {x1: x(time), x2: x(time), y1: 2, y2: 110, stroke: "var(--quiet)"}),
-        x(time) - (i ? x(changes[i - 1][0]) : 0) > 64 && make("text", {x: x(time) - 3, y: 11, "text-anchor": "end"}, name)]),
+        isApart(i) && make("text", {x: Math.max(64, x(time) - 3), y: 11, "text-anchor": "end"}, together(i) > 1 ? `${together(i)} changes` : name)]),
       lines.map(([name, points]) => make("path", {d: path(points), ...pen(name)}))),
     make("figcaption", {class: "legend"}, lines.map(([name, points]) =>
       make("span", {}, make("svg", {width: 26, height: 8, "aria-hidden": true}, make("path", {d: "M0 4h22", ...pen(name)})), `node ${name}: ${now(points)}`))));
