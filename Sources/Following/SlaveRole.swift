@@ -15,6 +15,8 @@ import Telemetry
 /// What a node does that follows a master, or looks for one: receives the master's events into its journal, and has its database apply them from there.
 @LoopActor package final class SlaveRole: FollowingRole {
     private static let tickMs = 500
+    /// A database that has more to apply and gets no further for so long is not catching up.
+    private static let stalledMs = 3000
     /// A frame's text holds 1 KiB.
     private static let causeBytesMax = 900
 
@@ -34,6 +36,8 @@ import Telemetry
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var freshness = Freshness()
     private var backlog = Backlog()
+    /// Where the database was at the last tick, and since when it is there with more to apply.
+    private var standstill = (position: Position.start, sinceMs: EventLoop.nowMs())
     package let writeRefusal: ReplyError? = nil
     package var link: LeaderLink { master.link }
     package var journal: Journal { replica.journal }
@@ -178,6 +182,8 @@ import Telemetry
         link.tell()
         checkCaughtUp()
         backlog.look(at: journal.index, applied: context.applied.value)
+        let applied = context.applied.value
+        if applied != standstill.position || applied >= replica.mayApply || !isDatabaseUp { standstill = (applied, EventLoop.nowMs()) }
         replica.purge()
         if case .receiving = link.state, replica.isReconciled { snapshot.isFollowing() }
         if isDatabaseUp { binlog.tick() }
@@ -306,7 +312,7 @@ import Telemetry
                 return "This slave has heard nothing of its master at \(masterWords) for \(silentMs) ms; it serves what it has."
             }
             let behind = context.applied.value < (link.lastHeartbeat?.position ?? .start)
-            return behind ? "This slave follows its master and is catching up." : "All is well: this slave has what its master has."
+            return behind ? behindWords : "All is well: this slave has what its master has."
         case .connecting, .away: return "This slave \(link.unreachedWords); it serves what it has and tries again."
         case .gone(let why):
             return "This slave needs a snapshot: its master's binlog does not hold what comes next (\(why))."
@@ -314,6 +320,16 @@ import Telemetry
         case .refused(let why): return "This slave is not let in by its master: \(why)"
         case .journalFailed(let why): return "This slave can't write its journal: \(why)"
         }
+    }
+
+    private var behindWords: String {
+        let stillMs = standstill.position == context.applied.value ? EventLoop.nowMs() - standstill.sinceMs : 0
+        guard stillMs >= Self.stalledMs else { return "This slave follows its master and is catching up." }
+        let why =
+            replica.isCopied
+            ? "it gives another node a snapshot, and goes on after that"
+            : "the next transaction is a long one, or waits for a lock; .sessions tells who is in a transaction here"
+        return "This slave receives its master's log, but has applied nothing for \(stillMs / 1000) s: \(why)."
     }
 
     package func stop() {

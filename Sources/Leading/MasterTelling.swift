@@ -7,6 +7,9 @@ import Snapshots
 
 /// What a master tells of itself and its nodes.
 extension MasterRole {
+    /// With a slave further behind not all is well; the example's alert fires from there, too.
+    private static let lagMsMax = 10_000
+
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
             id: context.id, role: .master, address: context.address, state: takeover?.stateWord ?? (host.notReady == nil ? "serving" : "starting"),
@@ -51,14 +54,19 @@ extension MasterRole {
         if let words = gate.waitingWords { return words }
         let all = nodes().filter { $0.role == .slave }
         if gate.isQuorumLost { return "This master refuses writes: they must be on \(gate.copies) nodes, and too few are within reach." }
-        // One that is joining has not said how it is: with a full disk it joins again and again.
-        let broken = all.filter { !["streaming", "catching-up"].contains($0.state) }
         if all.isEmpty { return "This master serves alone: no slave has joined yet, so nothing protects its data." }
         if let witness = nodes().first(where: { $0.role == .witness && $0.state == "away" }) {
             return "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: a slave that goes now is waited for."
         }
-        if broken.isEmpty { return "All is well: \(all.count) slave\(all.count == 1 ? " follows" : "s follow") this master." }
-        let list = broken.map { "node \($0.id) at \($0.address) is \($0.state)" + applyTroubleWords($0.id) + remedyWords($0.id) }
+        let list = all.compactMap { slave -> String? in
+            let who = "node \(slave.id) at \(slave.address)"
+            // One that is joining has not said how it is: with a full disk it joins again and again.
+            guard ["streaming", "catching-up"].contains(slave.state) else {
+                return "\(who) is \(slave.state)" + applyTroubleWords(slave.id) + remedyWords(slave.id)
+            }
+            return slave.lagMs.flatMap { $0 > Self.lagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
+        }
+        if list.isEmpty { return "All is well: \(all.count) slave\(all.count == 1 ? " follows" : "s follow") this master." }
         return "This master serves, but \(list.joined(separator: "; "))."
     }
 }

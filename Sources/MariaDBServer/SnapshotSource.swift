@@ -62,6 +62,16 @@ package final class SnapshotSource: Sendable {
 
     deinit { stop.make() }
 
+    /// About how long the stream of a physical copy will be: the files of tables and of InnoDB itself, without the redo log that is written meanwhile.
+    /// Nil for a logical one. It looks at every file, so it is not for an event loop.
+    package static func expectedBytes(_ options: SnapshotSourceOptions) -> UInt64? {
+        guard options.kind == .physical, let data = try? ServerPaths(directory: options.directory).data else { return nil }
+        return System.entries(of: data).reduce(0) { sum, name in
+            let isCopied = System.isDirectory(data + "/" + name) || ["ibdata", "undo", "aria_log"].contains { name.hasPrefix($0) }
+            return sum + (isCopied ? System.treeBytes(data + "/" + name) : 0)
+        }
+    }
+
     /// Begins the copy. Call it once.
     package func start() {
         let (options, digest, stop, asked, onEvent) = (options, digest, stop, asked, onEvent)

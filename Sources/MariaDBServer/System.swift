@@ -43,6 +43,14 @@ enum System {
         (try? FileIO.names(in: path)) ?? []
     }
 
+    /// The size of a file, or of all files in a directory; links are not followed, and what can't be read counts for nothing.
+    static func treeBytes(_ path: String) -> UInt64 {
+        var status = stat()
+        guard lstat(path, &status) == 0 else { return 0 }
+        guard status.st_mode & S_IFMT == S_IFDIR else { return UInt64(status.st_size) }
+        return entries(of: path).reduce(0) { $0 + treeBytes(path + "/" + $1) }
+    }
+
     /// Removes a file, or a directory with all in it; links are removed, not followed. Nothing there is no error.
     static func removeTree(_ path: String) throws(ServerProblem) {
         var status = stat()

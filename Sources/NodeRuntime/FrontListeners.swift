@@ -70,9 +70,10 @@ import SystemIO
         switch front {
         case .mysql: listeners.append(try Listener(node.context.loop, bound, accepted: accepted, exhausted: exhausted))
         case .http:
-            node.clients.serveHTTP { [observer = node.observer, feed = node.feed] in
+            node.clients.serveHTTP { [node, observer = node.observer, feed = node.feed] in
                 do throws(SystemError) { try HTTPDoor($0, observer, feed).listen(bound) } catch {
                     $0.log.error("HTTP clients are not served; restart the node", ["address": "\(address)", "error": error.reason])
+                    LoopActor.post { node.httpTrouble = "HTTP clients are not served at \(address) (\(error.reason)): restart the node." }
                 }
             }
         }

@@ -55,6 +55,8 @@ import Verifying
     var foundsCluster = false
     /// For `health`: another cluster has this one's name.
     var otherCluster: String?
+    /// For `health`: an address of HTTP is bound, and nobody accepts there.
+    var httpTrouble: String?
     /// Writes wait: another node becomes master.
     var holdsWrites: Bool { change?.holdsWrites ?? false }
     /// Other nodes that are connected to ask something.

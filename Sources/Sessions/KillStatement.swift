@@ -52,7 +52,7 @@ extension ReplyError {
     /// ER_CONNECTION_KILLED, as the server has it; the front end then closes.
     fileprivate static let killed = ReplyError(number: 1927, state: "70100", message: Array("Connection was killed".utf8))
     /// ER_QUERY_INTERRUPTED
-    fileprivate static let interrupted = ReplyError(number: 1317, state: "70100", message: Array("Query execution was interrupted".utf8))
+    static let interrupted = ReplyError(number: 1317, state: "70100", message: Array("Query execution was interrupted".utf8))
 }
 
 extension ClientService {

@@ -1,5 +1,6 @@
 import ClusterModel
 package import Digests
+import Dispatch
 package import EventLoop
 import MariaDBConnector
 import MariaDBServer
@@ -17,6 +18,7 @@ extension StreamHash: StreamDigest {}
     package typealias End = Result<Frame.SnapshotDone, LinkRefusal>
 
     private static let wordsMax = 1000
+    private static let queue = DispatchQueue(label: "ddbnode.snapshot-size")
 
     private let context: NodeContext
     private unowned let server: SnapshotServer
@@ -34,7 +36,8 @@ extension StreamHash: StreamDigest {}
     private var asked = 0
     private static let askedMax = 4
     private var isOver = false
-    package private(set) var bytes: UInt64 = 0
+    private var bytes: UInt64 = 0
+    private var expectedBytes: UInt64?
     /// How much the joiner had taken when that last changed, and when it was.
     private var taken: UInt64 = 0
     private var takenMs = 0
@@ -52,6 +55,9 @@ extension StreamHash: StreamDigest {}
         self.joiner = joiner
         self.over = over
     }
+
+    /// How far it is, as a part of a sentence.
+    var progress: String { "\(bytes) bytes to \(joiner)" + (expectedBytes.map { ", of about \(max($0, bytes)) bytes" } ?? "") }
 
     func isQueued(behind count: Int) { if !channel.isFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) } }
 
@@ -98,6 +104,11 @@ extension StreamHash: StreamDigest {}
         self.source = source
         takenMs = EventLoop.nowMs()
         source.start()
+        context.loop.run(on: Self.queue) {
+            SnapshotSource.expectedBytes(options)
+        } done: { [weak self] in
+            self?.expectedBytes = $0
+        }
         ask()
     }
 

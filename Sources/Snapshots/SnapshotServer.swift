@@ -55,7 +55,7 @@ package import Replication
     }
 
     /// How far the one is that it gives now.
-    package var progress: String? { queue.current.flatMap { givings[$0] }.map { "\($0.bytes) bytes to \($0.joiner)" } }
+    package var progress: String? { queue.current.flatMap { givings[$0]?.progress } }
     package var statusRows: [[String?]] { [["snapshot.serving", progress ?? "none"], ["snapshot.waiting", "\(queue.waiting.count)"]] }
 
     /// Breaks all of them off; why.

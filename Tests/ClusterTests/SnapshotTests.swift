@@ -14,7 +14,9 @@ extension WholeClusters {
                 #expect(words.contains("snapshot") && words.contains("receiving") && words.contains("bytes"), "\(words)")
                 #expect(try slave.status("link").hasPrefix("taking-snapshot: receiving"))
                 #expect(try slave.status("health").contains("takes a snapshot"))
-                #expect(try cluster.master.status("snapshot.serving").contains(" bytes to 2@"))
+                let expected = try waitFor("its size is told") {
+                    try cluster.master.status("snapshot.serving").firstMatch(of: /bytes to 2@.*, of about (\d+) bytes/).flatMap { Double($0.1) }
+                }
                 try waitUntil("the master says so") { try cluster.master.connect().rows(".nodes").contains { $0.contains("taking-snapshot") } }
                 // Written while the copy is under way: in it, or sent after it.
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (100000, 'during')")
@@ -22,6 +24,8 @@ extension WholeClusters {
                 try cluster.requireFollowing()
                 #expect(slave.logText.contains("the snapshot is in use"))
                 #expect(try cluster.master.status("snapshot.serving") == "none")
+                let given = try #require(cluster.master.logText.firstMatch(of: /snapshot given.*bytes=(\d+)/).flatMap { Double($0.1) })
+                #expect((0.8...1.2).contains(expected / given))
                 try slave.stop()
                 try slave.launch()
                 try requireFollowingAgain(cluster)

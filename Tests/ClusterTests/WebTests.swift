@@ -34,8 +34,11 @@ extension WholeClusters {
                 for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM d.t"] { try reader.ok(sql) }
                 for sql in ["TRUNCATE d.t", "INSERT INTO d.t VALUES (REPEAT('x', 2000000))"] { try client.ok(sql) }
                 try waitUntil("it lags") { ["1MB", "500ms", "3MB", "5min"].map { slave.http("/replica?lag=\($0)").status } == [503, 503, 200, 200] }
+                try waitUntil("it says that it is stuck") { try slave.status("health").contains("has applied nothing for") }
+                try waitUntil("its master says so", within: 30) { try master.status("health").contains(/node 2 at \S+ is \d+ s behind/) }
                 reader.close()
                 try waitUntil("it has caught up") { slave.http("/replica?lag=0").status == 200 }
+                try waitUntil("all is well again") { try cluster.nodes.allSatisfy { try $0.status("health").hasPrefix("All is well") } }
                 #expect(master.metric("commit_wait_seconds_count") ?? 0 >= 2 && slave.metric("journal_sync_seconds_count") ?? 0 >= 2)
 
                 for slave in cluster.slaves { slave.kill() }
@@ -142,6 +145,9 @@ extension WholeClusters {
                 try boss.ok(".kill \(number)")
                 #expect(try app.reply().error == nil)
                 #expect(try boss.rows(".events").contains { $0.contains("kill \(number)") })
+                let other = try #require(try boss.ok(".sessions").rows.first { $0[0] == "2" && $0[2] == "app" }?[1])
+                try boss.ok("KILL QUERY \(other)")
+                #expect(try boss.rows(".events").contains { $0.contains("kill \(other) query") })
                 master.kill()
                 #expect(try boss.rows(".sessions").first?.hasSuffix("(this node does not answer)") == true)
             }
@@ -212,6 +218,21 @@ extension WholeClusters {
 
                 master.kill()
                 #expect(try killed("INSERT INTO d.t VALUES (1)", on: slave, waitingFor: "master") == "MASTER-UNREACHABLE")
+            }
+        }
+
+        @Test func `a statement that is killed before it has left for the master never runs`() throws {
+            let made = ["CREATE DATABASE d", "CREATE TABLE d.t (who TEXT)"]
+            try Cluster.withAccounts(["failover": #"{"mode": "manual"}"#], making: made) { cluster in
+                let (master, client, boss) = (cluster.master, try cluster.slave(1).login("boss"), try cluster.slave(1).login("boss"))
+                try client.ok("USE d")
+                try master.hold()
+                try client.ask("INSERT INTO t VALUES ('killed')")
+                try boss.ok(".kill \(try waitFor("it waits") { try boss.ok(".sessions").rows.first { $0[8] == "the master" }?[1] }) query")
+                kill(master.pid, SIGCONT)
+                #expect(try client.reply().error?.code == "1317")
+                try client.ok("INSERT INTO t VALUES (CURRENT_USER())")
+                #expect(try client.rows("SELECT * FROM t") == ["boss@localhost"], "the master has heard who it is, and where")
             }
         }
 

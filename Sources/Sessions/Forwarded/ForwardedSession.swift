@@ -136,9 +136,11 @@ final class ForwardedSession: ForwardedConnectionOwner {
         if connection == nil { connect() } else { next() }
     }
 
-    /// What is under way there is broken off, and answered so.
+    /// What is under way there is broken off, and answered so; what waits for the connection to follow the session is never sent.
     func endStatement() {
-        guard steps.first?.purpose == .statement else { return }
+        guard let first = steps.first?.purpose else { return }
+        guard first.isOfStatement else { return steps.removeAll(where: \.purpose.isOfStatement) }
+        guard first == .statement else { return }
         connection?.write(ForwardedStep.sql(ClientRequest.packedInterruption, for: .statement).request)
     }
 
@@ -169,7 +171,8 @@ final class ForwardedSession: ForwardedConnectionOwner {
     }
 
     private func next() {
-        guard let step = steps.first, let connection else { return }
+        guard let connection else { return }
+        guard let step = steps.first else { return finish(.refused(.interrupted)) }
         (end, failure, hasPassed, row) = (nil, nil, false, ForwardedRow())
         connection.write(step.request)
     }

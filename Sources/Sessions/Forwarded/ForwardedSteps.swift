@@ -24,6 +24,14 @@ struct ForwardedStep {
         /// The node itself asks; its client hears nothing of it, and the fields of the reply are in its end.
         case question
         case statement
+
+        /// It means nothing without the client's statement.
+        var isOfStatement: Bool {
+            switch self {
+            case .id, .mark, .statement: true
+            case .greeting, .login, .options, .database, .setting, .autocommit, .consistency, .question: false
+            }
+        }
     }
 
     let purpose: Purpose
