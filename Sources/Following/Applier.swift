@@ -155,9 +155,9 @@ import StatementGate
 
     private func failed(_ trouble: ApplyTrouble) {
         if state != .failed(trouble) {
-            log.error(
-                trouble.isLasting ? "the database can't apply what its master could" : "the database does not apply; it is started to again",
-                ["after": "\(trouble.after)", "error_number": "\(trouble.error)", "error": trouble.words])
+            let event = trouble.isLasting ? "the database can't apply what its master could" : "the database does not apply; it is started to again"
+            log.error(event, ["after": "\(trouble.after)", "error_number": "\(trouble.error)", "error": trouble.words])
+            if trouble.isLasting { AuditLog.node.add(event, [("after", "\(trouble.after)"), ("error_number", "\(trouble.error)")]) }
         }
         state = .failed(trouble)
         // A lock wait or a full disk passes; to threads that run, START SLAVE does nothing.

@@ -38,7 +38,7 @@ package import Snapshots
         case .spent:
             guard !hasSaidSpent else { return }
             hasSaidSpent = true
-            context.log.error("a rebuild did not help this slave's database", ["why": trouble.description, "do": Self.wayOut])
+            context.log.record("a rebuild did not help this slave's database", ["why": trouble.description, "do": Self.wayOut], as: .error)
         }
     }
 
@@ -85,7 +85,7 @@ package import Snapshots
                 "this slave has not heard of its master at \(slave.host.masterWords) yet, which must tell who has what; bring the master back, then say it again"
             )
         }
-        context.log.record("this slave is rebuilt", ["why": why])
+        context.log.record("a rebuild of this slave begins", ["why": why])
         rule.forget()
         hasSaidSpent = false
         snapshot.insist()

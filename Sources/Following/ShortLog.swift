@@ -109,9 +109,9 @@ extension Journal {
                     "what a crash left behind the journal's last whole transaction is cut off",
                     ["file": file, "offset": offset, "bytes": bytes, "why": finding.why])
             case .damage(let folder):
-                log.error(
+                log.record(
                     "the journal is damaged: it ends before the damage now, and what came behind is fetched again from another node",
-                    ["file": file, "offset": offset, "bytes": bytes, "why": finding.why, "kept": folder])
+                    ["file": file, "offset": offset, "bytes": bytes, "why": finding.why, "kept": folder], as: .error)
             case .startLost: log.error("where the journal begins is not known any more; the database tells", ["file": file, "why": finding.why])
             case .markLost:
                 log.error(

@@ -183,7 +183,8 @@ import Telemetry
         checkCaughtUp()
         backlog.look(at: journal.index, applied: context.applied.value)
         let applied = context.applied.value
-        if applied != standstill.position || applied >= replica.mayApply || !isDatabaseUp { standstill = (applied, EventLoop.nowMs()) }
+        let hasWork = isDatabaseUp && applied < replica.mayApply && !replica.applyHold.isHolding
+        if applied != standstill.position || !hasWork { standstill = (applied, EventLoop.nowMs()) }
         replica.purge()
         if case .receiving = link.state, replica.isReconciled { snapshot.isFollowing() }
         if isDatabaseUp { binlog.tick() }

@@ -140,7 +140,8 @@ package import SystemIO
                 try change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
             }
             lastRefusal = nil
-            context.log.record("a node votes from now on", ["node": "\(id)", "voters": "\(configuration.holders.count)"])
+            context.log.record(
+                "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(configuration.holders.count)"])
         } catch {
             // Tried again when it has told more.
             let why = error.words

@@ -41,7 +41,14 @@ import Verifying
     private(set) lazy var search = LeaderSearch(self)
     private(set) lazy var observer = Observer(context, for: self)
     private(set) lazy var feed = LiveFeed(observer)
-    var blocked: ReplyError? = Node.starting { didSet { clients.nodeChanged() } }
+    var blocked: ReplyError? = Node.starting {
+        didSet {
+            if oldValue == nil { blockedMs = EventLoop.nowMs() }
+            clients.nodeChanged()
+        }
+    }
+    /// When it last ceased to serve.
+    private var blockedMs = EventLoop.nowMs()
     var activeRole: (any ActiveRole)? { didSet { clients.nodeChanged() } }
     /// The database ends, and the node's role with it.
     var isHalting = false
@@ -57,6 +64,8 @@ import Verifying
     var otherCluster: String?
     /// For `health`: an address of HTTP is bound, and nobody accepts there.
     var httpTrouble: String?
+    /// When failover was paused; nil where that was before its start.
+    var pausedMs: Int?
     /// Writes wait: another node becomes master.
     var holdsWrites: Bool { change?.holdsWrites ?? false }
     /// Other nodes that are connected to ask something.
@@ -201,9 +210,10 @@ import Verifying
     }
 
     private func openForClients() {
+        let tookMs = blocked == nil ? 0 : EventLoop.nowMs() - blockedMs
         clients.open()
         blocked = nil
-        if let becameReady { becameReady() } else { log.notice("serving again", ["position": "\(applied.value)"]) }
+        if let becameReady { becameReady() } else { log.record("serving again", ["position": "\(applied.value)", "after_ms": "\(tookMs)"]) }
         becameReady = nil
         if role == .master { memoryTables.spread() }
     }
@@ -286,11 +296,11 @@ import Verifying
     func reloadSettings() -> Result<[ReplyField], ReplyError> { toldToReload?() ?? .failure(Self.starting) }
 
     /// Lets running requests finish, within the limit, then stops the database. `done` is called once.
-    func stop(_ done: @escaping @LoopActor () -> Void) {
+    func stop(because why: String, _ done: @escaping @LoopActor () -> Void) {
         guard !isStopping else { return }
         context.isStopping = true
         whenStopped = done
-        log.record("stopping", ["clients": "\(clients.common.clients)"])
+        log.record("stopping", ["why": why, "clients": "\(clients.common.clients)"])
         verifier.stop()
         for asker in askers.values { asker.close() }
         clients.drain { [self] in finishStopping() }

@@ -100,7 +100,8 @@ extension Node {
     var troubles: [String] {
         [
             otherCluster, clients.common.shortageWords, databaseWatch.words, search.words, verifier.words, context.certificateWords,
-            AuditLog.node.trouble, AuditLog.slow.trouble, httpTrouble, isPaused ? "Automatic failover is paused: say .resume." : nil,
+            AuditLog.node.trouble, AuditLog.slow.trouble, observer.trouble, httpTrouble,
+            isPaused ? "Automatic failover is paused: say .resume." : nil,
         ]
         .compactMap { $0 }
     }

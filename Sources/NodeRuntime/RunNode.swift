@@ -190,7 +190,7 @@ package func runNode(
     private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodePlace) -> Void) {
         signals.on(SIGTERM) { [unowned self] in stop("SIGTERM") }
         signals.on(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
-        signals.on(SIGHUP) { [unowned self] in _ = reloadSettings() }
+        signals.on(SIGHUP) { [unowned self] in _ = reloadSettings(by: "SIGHUP") }
         node.becameReady = { [unowned self] in
             log.record("ready", ["role": node.isWitness ? "witness" : node.role.rawValue, "address": node.address])
             // At the node's own terminal sits its user.
@@ -199,7 +199,7 @@ package func runNode(
         }
         node.toldToStop = { [unowned self] in stop("an operator's command") }
         node.toldToRestart = { [unowned self] in restart() }
-        node.toldToReload = { [unowned self] in reloadSettings() }
+        node.toldToReload = { [unowned self] in reloadSettings(by: "an operator's command") }
         node.failed = { [unowned self] why in
             LogWriter.standardError.write("ddbnode: \(why)\n")
             exitCode = ExitCode.failed
@@ -244,11 +244,10 @@ package func runNode(
             log.warning("stopped at once", ["signal": why])
             Self.end(ExitCode.failed)
         }
-        log.info("told to stop", ["signal": why])
         listener.close()
         operators?.close()
         mysql.close()
-        node.stop { [self] in
+        node.stop(because: why) { [self] in
             log.notice("stopped")
             if isRestarting { Restart.atExit(adding: samePort) }
             Self.end(exitCode)
@@ -263,7 +262,7 @@ package func runNode(
         exit(code)
     }
 
-    private func reloadSettings() -> Result<[ReplyField], ReplyError> {
+    private func reloadSettings(by cause: String) -> Result<[ReplyField], ReplyError> {
         guard let reload else {
             let words = "nothing to reload: the node was started without --config"
             log.notice(words)
@@ -277,13 +276,14 @@ package func runNode(
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { return notReloaded(error.description) }
         let difference = NodeSettings.reloadable(from: node.settings, to: new)
-        let (changed, fixed) = (difference.changed.joined(separator: ","), difference.fixed.joined(separator: ","))
+        func list(_ keys: [String]) -> String { keys.isEmpty ? "-" : keys.joined(separator: ",") }
+        let (changed, fixed) = (list(difference.changed), list(difference.fixed))
         NodeLog.setLevel(new.log.level.logging)
         AuditLog.node.limit(bytesMax: new.log.auditBytesMax)
         node.reload(new)
-        log.record("configuration reloaded", ["changed": changed])
-        if !fixed.isEmpty { log.warning("these changes need a restart", ["keys": fixed]) }
-        return .success([.text("changed", changed.isEmpty ? "-" : changed), .text("need_restart", fixed.isEmpty ? "-" : fixed)])
+        log.record("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
+        if !difference.fixed.isEmpty { log.warning("these changes need a restart", ["keys": fixed]) }
+        return .success([.text("changed", changed), .text("need_restart", fixed)])
     }
 
     private func notReloaded(_ problems: String) -> Result<[ReplyField], ReplyError> {

@@ -10,11 +10,20 @@ import Telemetry
 @LoopActor final class EventCommand {
     private static let waitingMax = 100
 
+    /// So long `health` tells of a failure, as the example's alert does.
+    private static let troubleMs = 300_000
+
     private let context: NodeContext
+    private var failedMs: Int?
     /// The first one runs.
     private var incidents: [Incident] = []
 
     init(_ context: NodeContext) { self.context = context }
+
+    var trouble: String? {
+        guard let failedMs, EventLoop.nowMs() - failedMs < Self.troubleMs else { return nil }
+        return "events.command has failed, so an event was not passed on; see events.log in the data folder."
+    }
 
     func add(_ incident: Incident) {
         guard incidents.count <= Self.waitingMax else { return failed(incident, "\(Self.waitingMax) events wait for it already") }
@@ -40,6 +49,7 @@ import Telemetry
 
     private func failed(_ incident: Incident, _ why: String) {
         context.measures.commandsFailed += 1
+        failedMs = EventLoop.nowMs()
         context.log.warning("events.command failed; what it printed is in events.log in the data folder", ["event": incident.what, "why": why])
     }
 }

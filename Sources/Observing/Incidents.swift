@@ -38,7 +38,15 @@ extension Observer {
 
     /// A master notes who goes and comes.
     func watchMembers() {
-        context.loop.after(milliseconds: Self.membersMs) { [self] in watchMembers() }
+        let dueMs = EventLoop.nowMs() + Self.membersMs
+        context.loop.after(milliseconds: Self.membersMs) { [self] in
+            // It was this node that stood still: what came meanwhile is heard first.
+            if EventLoop.nowMs() - dueMs <= Self.membersMs / 2 { noteMembers() }
+            watchMembers()
+        }
+    }
+
+    private func noteMembers() {
         guard !context.isStopping, let present = host.redundancy?.present.map(\.id) else { return (absent, met) = ([:], []) }
         for id in others.map(\.id) {
             if present.contains(id) {

@@ -60,6 +60,9 @@ package import Telemetry
 
     // MARK: This node
 
+    /// For `health`.
+    package var trouble: String? { command.trouble }
+
     private func sampleLater() {
         context.loop.after(milliseconds: Timeline.everyMs) { [self] in
             let report = host.report

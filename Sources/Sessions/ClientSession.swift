@@ -33,6 +33,8 @@ package final class ClientSession: TurnEndWork {
     var slave: NodeID?
     /// How long the statement at hand may wait for a master, by the loop's clock.
     var waitsUntilMs = 0
+    /// The number of the last request that was killed: where that has not run yet, it never does.
+    private var killedRequest: UInt64?
     var queue = RequestQueue()
     /// What it holds of requests, as counted among all clients'.
     var countedBytes = 0
@@ -297,6 +299,9 @@ package final class ClientSession: TurnEndWork {
 
     private static let attemptMs = 20
 
+    /// A slave forwards one statement at a time, and its kill may be read before that was begun.
+    func noteKill() { killedRequest = tellsHold ? queue.received : queue.begun }
+
     func attempt(_ sql: [UInt8], isFirst: Bool = false) {
         guard isAllowed else { return answer(authRequired) }
         if let refusal = service.node.dataRefusal { return answer(refusal) }
@@ -305,6 +310,11 @@ package final class ClientSession: TurnEndWork {
         let first = read(sql, mode)
         if let told = (try? first.get())?.tellingOfAll(sql) { return attempt(told, isFirst: isFirst) }
         if isFirst, replies.statement?.shape == 0, case .success(let what) = first { replies.statement?.isRead(as: what, in: mode) }
+        if killedRequest == queue.begun {
+            // What begins or ends a transaction only ceases to wait: what follows it goes by its fate.
+            guard (try? first.get())?.transaction != nil else { return answer(.interrupted) }
+            waitsUntilMs = 0
+        }
         if isFirst, let lost {
             switch lost.fate(of: try? first.get(), inTurn: turn) {
             case .refuse(let error): return answer(local.stuck ?? awaited.map { .idGone($0) } ?? error)

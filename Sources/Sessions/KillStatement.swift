@@ -65,9 +65,9 @@ extension ClientService {
 }
 
 extension ClientSession {
-    /// Ends the statement at hand. One that waits for a master or a connection is answered as when its time for that is over.
+    /// Ends the statement at hand. One that waits for a connection of the pool is answered as when its time for that is over.
     package func endStatement() {
-        waitsUntilMs = 0
+        noteKill()
         if let running = local.running {
             service.lookups.query("KILL SOFT QUERY \(running.connectionID)") { _ in }
         } else if let ticket = local.ticket {
@@ -91,6 +91,8 @@ extension ClientSession {
                 self.killed(.success(nil))
             case .unknown:
                 self.answer(ReplyError(number: 1094, state: "HY000", message: Array("Unknown thread id: \(kill.number)".utf8)))
+            case .unanswered:
+                self.answer(ReplyError(.notReady, "node \(kill.node), which has session \(kill.number), does not answer: the session may go on"))
             case .foreign:
                 self.ifConnectionAdministrator { [weak self] error in
                     if let error { return self?.answer(error) ?? () }

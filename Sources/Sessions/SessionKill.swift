@@ -6,6 +6,8 @@ import NodeCore
 package struct SessionKill: Sendable {
     /// What became of it.
     package enum Outcome: String, Sendable, Comparable, CaseIterable {
+        /// Its node said nothing in time.
+        case unanswered
         case unknown
         /// It is another account's.
         case foreign

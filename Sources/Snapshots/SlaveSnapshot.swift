@@ -208,7 +208,7 @@ import SystemIO
     private func over(_ end: SnapshotFetch.End, _ donor: NodeStatus) {
         switch end {
         case .ready(let position):
-            givenBySlave = donor.role == .slave ? position : nil
+            (givenBySlave, record.donor) = (donor.role == .slave ? position : nil, donor.id)
             replace(position)
         case .failed(let why):
             if !skips(donor, why) { pause("\(donor.wordsAsDonor): \(why)") }
@@ -234,7 +234,7 @@ import SystemIO
 
     /// Back to the binlog, as far as that reaches.
     private func giveUp(_ why: String) {
-        context.log.error("there is no snapshot to be had", ["why": why])
+        record.gaveUp(why)
         trouble = why
         notBeforeMs = EventLoop.nowMs() + Self.declinedMs
         state = .idle

@@ -26,8 +26,10 @@ package struct ClusterPicture: Sendable {
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
 
     package var verdict: (level: Level, words: String) {
+        if own.state == "removed" { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
         let reached = configuration.voters.count { report(Int($0.rawValue)) != nil }
         guard let master else {
+            if let next = reports.first(where: { $0.state == "taking-over" }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
             if reports.contains(where: \.hearsMaster) { return (.critical, "The master does not answer this node, but was heard a moment ago.") }
             if reached < configuration.majority {
                 return (.critical, "No writes through this node: it is cut off from the others, or they are down.")
@@ -49,6 +51,8 @@ package struct ClusterPicture: Sendable {
     /// What is wrong with that node, as the end of a sentence.
     package func problem(of id: Int) -> String? {
         guard let node = report(id) else { return "does not answer" }
+        if node.state == "removed" { return "was removed from the cluster" }
+        if node.state == "taking-over" { return "takes over as master" }
         if node.state == "taking-snapshot" { return "is being built from a snapshot" }
         if node.silentMs > Self.silentMs { return "has a database that does not answer" }
         if !node.isDatabaseWell, !node.isWitness { return "has no working database (\(node.state))" }

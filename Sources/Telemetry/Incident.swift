@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Something that a node has on record.
 package struct Incident: Hashable, Sendable {
     package static let failover = "failover"
@@ -39,11 +41,16 @@ package struct Incident: Hashable, Sendable {
     package static func history(_ incidents: [Incident]) -> Document {
         var seen: Set<Incident> = []
         let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
-        return .list(
-            all.map { incident in
-                guard incident.what == failover || incident.what == switchover else { return incident.document }
-                let costs = all.filter { $0.what == takenBack && $0.details["epoch"] == incident.details["epoch"] }
-                return incident.document(([incident] + costs).map(\.summary).joined(separator: "; "))
-            })
+        let changes = all.filter { $0.what == failover || $0.what == switchover }
+        let costs = Dictionary(grouping: all.filter { $0.what == takenBack }) { $0.cause(among: changes) }
+        return .list(all.map { $0.document(([$0] + (costs[$0] ?? [])).map(\.summary).joined(separator: "; ")) })
+    }
+
+    private var epoch: UInt64 { details["epoch"].flatMap { UInt64($0) } ?? 0 }
+
+    /// The first change of master after what was taken back was written: there may have been more before its node came back.
+    private func cause(among changes: [Incident]) -> Incident? {
+        guard let written = details["last"].flatMap({ GTID($0) })?.epoch.rawValue else { return changes.first { $0.epoch == epoch } }
+        return changes.filter { $0.epoch > written && $0.epoch <= epoch }.min { $0.epoch < $1.epoch }
     }
 }

@@ -59,7 +59,7 @@ package import Verification
         let before = words
         known = new
         if words != before {
-            context.log.record(words == nil ? "the nodes differ no more" : "a difference was found", ["what": words ?? before ?? "-"])
+            if let words { context.log.record("a difference was found", ["what": words]) } else { context.log.record("the nodes differ no more") }
         }
         do throws(SystemError) { try TextFile.replaceChecked(path, with: new.text) } catch {
             context.log.warning("what differs between the nodes could not be stored", ["why": "\(error)"])

@@ -51,6 +51,7 @@ extension WholeClusters {
                 try cluster.requireSameEverywhere()
                 #expect(slave.logText.contains("can't apply what its master could") && slave.logText.contains("error_number=\(damage.error)"))
                 let record = try #require(Processes.text(ofFile: slave.data + "/audit.log"))
+                #expect(record.contains("can't apply what its master could"))
                 #expect(!(slave.logText + record).contains("987654321"), "a value, which could be a password")
                 try waitUntil("it is well") { try slave.status("health").contains("All is well") }
                 #expect(try slave.status("applier") == "running")

@@ -193,6 +193,7 @@ extension WholeClusters {
                 try slave.launch()
                 try cluster.requireFollowing()
                 #expect(slave.logText.contains("the old files are put back"))
+                try waitUntil("that is on record") { try slave.connect().rows(".events").contains { $0.contains("no snapshot to be had") } }
             }
         }
 

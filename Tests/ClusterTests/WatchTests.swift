@@ -36,6 +36,7 @@ extension WholeClusters {
                     try waitUntil("\(node.name) sets it right", within: 20) { try node.status("database.corrections") == "1" }
                     #expect(try node.root("SELECT @@GLOBAL.init_slave").contains("innodb_strict_mode=0"))
                     #expect(node.logText.split(separator: "\n").count { $0.contains("changed behind the node's back") } == 1, "\(node.logText)")
+                    #expect(try node.connect().rows(".events").contains { $0.contains(#"node's back|{"set_right":"init_connect"}"#) })
                 }
             }
         }

@@ -148,6 +148,9 @@ extension WholeClusters {
                 let other = try #require(try boss.ok(".sessions").rows.first { $0[0] == "2" && $0[2] == "app" }?[1])
                 try boss.ok("KILL QUERY \(other)")
                 #expect(try boss.rows(".events").contains { $0.contains("kill \(other) query") })
+                let admin = try master.login("boss")
+                try admin.ok("SET GLOBAL long_query_time = 987654")
+                #expect(try admin.rows(".events").contains { $0.contains(#"{"what":"SET GLOBAL long_query_time = ?","by":"boss from"#) })
                 master.kill()
                 #expect(try boss.rows(".sessions").first?.hasSuffix("(this node does not answer)") == true)
             }
@@ -158,6 +161,7 @@ extension WholeClusters {
             { cluster in
                 let node = cluster.master
                 try waitUntil("the command was killed") { node.metric("event_command_failures_total") == 1 }
+                #expect(try node.status("health").contains("events.command has failed"))
                 #expect(node.http("/restart", "-X POST -H 'Host: example.org'").status == 403)
                 try Processes.write("{", to: node.configuration)
                 #expect(["/reload", "/restart"].map { node.http($0, "-X POST").status } == [400, 400])
@@ -174,6 +178,7 @@ extension WholeClusters {
                 try waitUntil("it has begun anew", within: 60) { node.metric(#"loop_delay_seconds_count{loop="clients-2"}"#) != nil }
                 try waitUntil("it is back", within: 60) { node.http("/primary").status == 200 }
                 #expect(node.isRunning)
+                for text in [#""need_restart":"loops""#, #""why":"restart""#] { #expect(node.http("/history").body.contains(text)) }
 
                 let port = node.webPort
                 let balancer = try Client(port: port, from: 2)
@@ -217,22 +222,30 @@ extension WholeClusters {
                 #expect(Processes.text(ofFile: path)?.contains("lines are missing") == true)
 
                 master.kill()
-                #expect(try killed("INSERT INTO d.t VALUES (1)", on: slave, waitingFor: "master") == "MASTER-UNREACHABLE")
+                #expect(try killed("INSERT INTO d.t VALUES (1)", on: slave, waitingFor: "master") == "1317")
+                #expect(try killed("BEGIN", on: slave, waitingFor: "master") == "MASTER-UNREACHABLE")
+                #expect(try slave.connect().refused("NOT-READY", ".kill 2155872257").contains("node 1, which has session 2155872257, does not"))
             }
         }
 
-        @Test func `a statement that is killed before it has left for the master never runs`() throws {
+        @Test func `a statement that is killed before the master has begun it never runs`() throws {
             let made = ["CREATE DATABASE d", "CREATE TABLE d.t (who TEXT)"]
             try Cluster.withAccounts(["failover": #"{"mode": "manual"}"#], making: made) { cluster in
                 let (master, client, boss) = (cluster.master, try cluster.slave(1).login("boss"), try cluster.slave(1).login("boss"))
                 try client.ok("USE d")
-                try master.hold()
-                try client.ask("INSERT INTO t VALUES ('killed')")
-                try boss.ok(".kill \(try waitFor("it waits") { try boss.ok(".sessions").rows.first { $0[8] == "the master" }?[1] }) query")
-                kill(master.pid, SIGCONT)
-                #expect(try client.reply().error?.code == "1317")
-                try client.ok("INSERT INTO t VALUES (CURRENT_USER())")
-                #expect(try client.rows("SELECT * FROM t") == ["boss@localhost"], "the master has heard who it is, and where")
+                // While the connection there is made; when it was sent; when its id was.
+                for before in [nil, nil, ".id killed"] {
+                    if let before { try client.ok(before) }
+                    try master.hold()
+                    try client.ask("INSERT INTO t VALUES ('killed')")
+                    try boss.ok(".kill \(try waitFor("it waits") { try boss.ok(".sessions").rows.first { $0[8] == "the master" }?[1] }) query")
+                    kill(master.pid, SIGCONT)
+                    #expect(try client.reply().error?.code == "1317")
+                    try client.ok("INSERT INTO t VALUES (CURRENT_USER())")
+                }
+                #expect(try client.rows("SELECT who, COUNT(*) FROM t GROUP BY who") == ["boss@localhost|3"])
+                try client.ok(".id killed")
+                try client.ok("INSERT INTO t VALUES ('its id is unused')")
             }
         }
 
@@ -257,6 +270,27 @@ extension WholeClusters {
                 try client.refused("NOT-READY", ".pause")
                 try slave.launch()
                 try waitUntil("it is paused") { slave.metric("failover_paused") == 1 }
+            }
+        }
+
+        @Test func `a master that stood still blames no other, and ends of incidents are told with their lengths`() throws {
+            try Cluster.run(Self.automatic) { cluster in
+                try settle(cluster)
+                let (old, others) = (cluster.master, cluster.slaves)
+                let before = try old.connect().rows(".events").count
+                try old.hold()
+                let next = try waitFor("another master") { others.first { $0.http("/primary").status == 200 } }
+                kill(old.pid, SIGCONT)
+                try settle(cluster)
+                let told = try old.connect().rows(".events").dropFirst(before)
+                #expect(!told.contains { $0.contains("a member is away") }, "\(told)")
+                #expect(told.contains { $0.contains(/serving again.*"after_ms":"[1-9]/) }, "\(told)")
+
+                let client = try next.connect()
+                for command in [".pause", ".resume"] { try client.ok(command) }
+                #expect(try client.rows(".events").contains { $0.contains(/failover is resumed.*"after_ms":"\d/) })
+                try client.ok(".remove 1")
+                try waitUntil("its page says so") { old.http("/cluster").body.contains("This node was removed from the cluster") }
             }
         }
 

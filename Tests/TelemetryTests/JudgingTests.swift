@@ -35,6 +35,18 @@ import Testing
         #expect(NodeReport(rows: node.rows) == node)
     }
 
+    @Test func `what was taken back is told with the change that cost it, however many came after`() {
+        func incident(_ time: Int, _ what: String, _ details: [String: String]) -> Incident {
+            Incident(time: "\(time)", node: "1", what: what, details: details.merging(["summary": "told \(time)"]) { $1 })
+        }
+        let all = [
+            incident(1, Incident.switchover, ["epoch": "2"]), incident(2, Incident.failover, ["epoch": "4"]),
+            incident(3, Incident.switchover, ["epoch": "5"]), incident(4, Incident.takenBack, ["epoch": "5", "last": "0-257-9"]),
+        ]
+        let summaries = String(decoding: Incident.history(all).bytes, as: UTF8.self).matches(of: /"summary":"([^"]*)"/).map { String($0.1) }
+        #expect(summaries == ["told 1", "told 2; told 4", "told 3", "told 4"])
+    }
+
     @Test func `the time without writes begins when the master was lost`() {
         var silent = MasterLoss(timeoutMs: 1000)
         #expect(silent.change(nowMs: 0) == nil)

@@ -86,6 +86,32 @@ tests:
             exp_annotations: {summary: "The slave is more than 10 s behind its master."}
   - interval: 5s
     input_series:
+      - {series: 'ddbnode_serving{job="ddbnode",instance="a"}', values: 1+0x181}
+      - {series: 'ddbnode_role{job="ddbnode",instance="a",role="slave"}', values: 1+0x181}
+      - {series: 'ddbnode_replication_lag_seconds{job="ddbnode",instance="a"}', values: 0+0x120 stale}
+      - {series: 'ddbnode_serving{job="ddbnode",instance="b"}', values: 1+0x181}
+      - {series: 'ddbnode_role{job="ddbnode",instance="b",role="slave"}', values: 0+0x181}
+    alert_rule_test:
+      - {alertname: DdbnodeNeverCaughtUp, eval_time: 10m10s}
+      - alertname: DdbnodeNeverCaughtUp
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The slave answers reads, and has not caught up since its start: its lag is not known."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_serving{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
+      - {series: 'ddbnode_serving{job="ddbnode",instance="b"}', values: 0+0x181}
+      - {series: 'ddbnode_snapshot_in_progress{job="ddbnode",instance="b"}', values: 1+0x181}
+    alert_rule_test:
+      - {alertname: DdbnodeNotServing, eval_time: 10m10s}
+      - alertname: DdbnodeNotServing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The node runs, and serves no clients; the last row of .status tells why."}
+  - interval: 5s
+    input_series:
       - {series: 'ddbnode_apply_failed{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
     alert_rule_test:
       - {alertname: DdbnodeApplyFailed, eval_time: 10m10s}

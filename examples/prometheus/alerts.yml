@@ -40,6 +40,16 @@ groups:
         for: 10s
         labels: {severity: warning}
         annotations: {summary: "The slave is more than 10 s behind its master."}
+      - alert: DdbnodeNeverCaughtUp
+        expr: ddbnode_serving == 1 and on (job, instance) ddbnode_role{role="slave"} == 1 unless on (job, instance) ddbnode_replication_lag_seconds
+        for: 30s
+        labels: {severity: warning}
+        annotations: {summary: "The slave answers reads, and has not caught up since its start: its lag is not known."}
+      - alert: DdbnodeNotServing
+        expr: ddbnode_serving == 0 unless on (job, instance) ddbnode_snapshot_in_progress == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The node runs, and serves no clients; the last row of .status tells why."}
       - alert: DdbnodeApplyFailed
         expr: ddbnode_apply_failed == 1
         for: 10s

@@ -121,7 +121,12 @@ import Sessions
         let before = wrong
         wrong = words
         guard !words.isEmpty else { return }
-        if words != before { node.log.error("the database was changed behind the node's back", ["what": words.joined(separator: "; ")]) }
+        if words != before {
+            let event = "the database was changed behind the node's back"
+            node.log.error(event, ["what": words.joined(separator: "; ")])
+            // The values may be SQL.
+            AuditLog.node.add(event, [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))])
+        }
         if !unmet.isEmpty || accountsDiffer { corrections += 1 }
         if !unmet.isEmpty { setRight(unmet) }
         if accountsDiffer { makeAccounts() }

@@ -30,9 +30,9 @@ extension Node: LeadingHost {
             return log.error(
                 "this node is to give way to the others' master, but can't store it; trying again", ["master": "\(rival)", "error": "\(error)"])
         }
-        log.error(
+        log.record(
             "the others were only cut off, and went on with a master of their own: this node, made master by force, gives way; what it wrote without them is kept in \(directory.path)/cut-off",
-            ["master": "\(rival)"])
+            ["master": "\(rival)"], as: .error)
         elections.resign(.othersWentOn(rival))
     }
 

@@ -36,7 +36,12 @@ extension Node {
             log.error("whether failover is paused can't be stored", ["error": "\(error)"])
             return false
         }
-        if isPaused != wasPaused { log.record(isPaused ? "failover is paused" : "failover is resumed") }
+        if isPaused, !wasPaused {
+            pausedMs = EventLoop.nowMs()
+            log.record("failover is paused")
+        } else if wasPaused, !isPaused {
+            log.record("failover is resumed", ["after_ms": pausedMs.take().map { "\(EventLoop.nowMs() - $0)" } ?? "-"])
+        }
         return true
     }
 

@@ -23,7 +23,7 @@ extension Node {
             return
         }
         guard otherCluster == nil else { return }
-        log.error("two clusters have this name", ["why": words])
+        log.record("two clusters have this name", ["why": words], as: .error)
         otherCluster = "There are two clusters: \(words)."
     }
 }

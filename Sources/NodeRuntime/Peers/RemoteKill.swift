@@ -14,7 +14,7 @@ extension Node {
         let target = NodeID(rawValue: kill.node)
         guard let target, target != id, let member = membership.configuration.member(target) else { return clients.perform(kill, done: done) }
         PeerLine(context, target, elections.address(of: member).description).askOnce(kill.fields, milliseconds: Self.killMs) { rows in
-            done(rows?.first?.first.flatMap { $0 }.flatMap { SessionKill.Outcome(rawValue: $0) } ?? .unknown)
+            done(rows?.first?.first.flatMap { $0 }.flatMap { SessionKill.Outcome(rawValue: $0) } ?? .unanswered)
         }
     }
 }

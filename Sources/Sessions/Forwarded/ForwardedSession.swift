@@ -140,8 +140,9 @@ final class ForwardedSession: ForwardedConnectionOwner {
     func endStatement() {
         guard let first = steps.first?.purpose else { return }
         guard first.isOfStatement else { return steps.removeAll(where: \.purpose.isOfStatement) }
-        guard first == .statement else { return }
-        connection?.write(ForwardedStep.sql(ClientRequest.packedInterruption, for: .statement).request)
+        let interruption = ForwardedStep.sql(ClientRequest.packedInterruption, for: .statement).request
+        // The master has its id, which must not pass to the next statement.
+        if first == .statement { connection?.write(interruption) } else { steps[steps.count - 1].request += interruption }
     }
 
     /// Asks the master what has nothing to do with what the session holds there.

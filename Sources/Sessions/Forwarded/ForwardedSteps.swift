@@ -35,7 +35,7 @@ struct ForwardedStep {
     }
 
     let purpose: Purpose
-    let request: [UInt8]
+    var request: [UInt8]
 
     static func sql(_ sql: [UInt8], for purpose: Purpose) -> ForwardedStep {
         ForwardedStep(purpose: purpose, request: Array(".sql \(sql.count)\n".utf8) + sql + [UInt8(ascii: "\n")])

@@ -23,6 +23,13 @@ struct MeasuredStatement: Sendable {
         reading.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) } ?? "(not understood)"
     }
 
+    /// Its text, where it changes a setting of the server.
+    var globalSetting: String? {
+        guard reading?.classes.contains(.serverAdministration) ?? false else { return nil }
+        let text = text()
+        return text.uppercased().contains("GLOBAL") && text.uppercased().contains("SET ") ? text : nil
+    }
+
     var group: StatementGroup {
         switch reading?.classes.highest {
         case .read?, .lockingRead?: .read

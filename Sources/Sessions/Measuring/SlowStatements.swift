@@ -17,6 +17,9 @@ extension ClientSession {
         let isSlow = slowMs > 0 && run.microseconds >= slowMs * 1000
         service.meter.add(statement, run, isSlow: isSlow)
         if isSlow { logSlow(statement.text(), run) }
+        if !run.hasFailed, let setting = statement.globalSetting {
+            service.log.record("a setting of the database was changed, on this node alone", ["what": setting, "by": who])
+        }
     }
 
     private func logSlow(_ text: String, _ run: StatementRun) {
