@@ -302,6 +302,9 @@ package final class ClientSession: TurnEndWork {
     /// A slave forwards one statement at a time, and its kill may be read before that was begun.
     func noteKill() { killedRequest = tellsHold ? queue.received : queue.begun }
 
+    /// What begins or ends a transaction only ceases to wait: what follows it goes by its fate.
+    func isKilled(_ what: Classification) -> Bool { killedRequest == queue.begun && what.transaction == nil }
+
     func attempt(_ sql: [UInt8], isFirst: Bool = false) {
         guard isAllowed else { return answer(authRequired) }
         if let refusal = service.node.dataRefusal { return answer(refusal) }
@@ -310,11 +313,7 @@ package final class ClientSession: TurnEndWork {
         let first = read(sql, mode)
         if let told = (try? first.get())?.tellingOfAll(sql) { return attempt(told, isFirst: isFirst) }
         if isFirst, replies.statement?.shape == 0, case .success(let what) = first { replies.statement?.isRead(as: what, in: mode) }
-        if killedRequest == queue.begun {
-            // What begins or ends a transaction only ceases to wait: what follows it goes by its fate.
-            guard (try? first.get())?.transaction != nil else { return answer(.interrupted) }
-            waitsUntilMs = 0
-        }
+        if killedRequest == queue.begun { waitsUntilMs = 0 }
         if isFirst, let lost {
             switch lost.fate(of: try? first.get(), inTurn: turn) {
             case .refuse(let error): return answer(local.stuck ?? awaited.map { .idGone($0) } ?? error)
@@ -343,6 +342,8 @@ package final class ClientSession: TurnEndWork {
         if what.facts.contains(.readsLastGTID), tellsLastGTID(sql) { return }
         if tellsEncryption(sql) { return }
         if isFirst, let error = obstacle(what) { return answer(error) }
+        // Not before: the rest of a transaction must not run without the id that this one had.
+        if isKilled(what) { return answer(.interrupted) }
         if let target = what.killTarget {
             // What else than a number it names the session may know alone. It is soft there, too.
             return target.isEmpty ? runHere(Array("KILL SOFT ".utf8) + sql[target.lowerBound...], what) : kill(sql[target])

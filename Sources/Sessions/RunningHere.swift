@@ -9,6 +9,7 @@ import Telemetry
 /// Statements on this node's own database.
 extension ClientSession {
     func runHere(_ sql: [UInt8], _ what: Classification, succeeded: (() -> Void)? = nil) {
+        if isKilled(what) { return answer(.interrupted) }
         if let error = service.node.notReady {
             // How far it is by now, the node knows.
             if !attemptAgain(sql) {

@@ -6,6 +6,10 @@ import Telemetry
 
 /// Puts on record why a slave took a snapshot, and how long that took.
 @LoopActor struct SnapshotRecord {
+    private static let causeMax = 300
+    /// One that begins so soon after the last was given up belongs to the same incident.
+    private static let againMs = 120_000
+
     let context: NodeContext
     /// Nil where it began before the node's start.
     var beginning: (atMs: Int, why: String)?
@@ -14,9 +18,10 @@ import Telemetry
     var hasFailed = false
     /// Why the last one was given up. While that lasts the same comes every minute, and would push all else off the record.
     var refusal: String?
+    var gaveUpMs = 0
 
     mutating func began(_ why: String) {
-        let isAgain = refusal != nil && beginning?.why == why
+        let isAgain = refusal != nil && EventLoop.nowMs() - gaveUpMs < Self.againMs
         (beginning, hasFailed) = ((EventLoop.nowMs(), why), false)
         if isAgain { return context.log.notice("taking a snapshot", ["why": why]) }
         refusal = nil
@@ -30,10 +35,9 @@ import Telemetry
         // What a program printed follows the first line, and is for the log alone.
         let cause = String(why.prefix { $0 != "\n" }.prefix(Self.causeMax))
         if refusal != cause { AuditLog.node.add(event, [("why", cause), ("took_ms", tookMs.map { "\($0)" } ?? "-")]) }
-        refusal = cause
+        (refusal, gaveUpMs) = (cause, EventLoop.nowMs())
     }
 
-    private static let causeMax = 300
     private var tookMs: Int? { beginning.map { EventLoop.nowMs() - $0.atMs } }
 
     mutating func brokeOff(_ why: String, retryMs: Int) {

@@ -149,6 +149,13 @@ extension WholeClusters {
                 try boss.ok("KILL QUERY \(other)")
                 #expect(try boss.rows(".events").contains { $0.contains("kill \(other) query") })
                 let admin = try master.login("boss")
+                let forger = try master.login("app")
+                for sql in [
+                    "BEGIN NOT ATOMIC IF 0 THEN SET GLOBAL wait_timeout = 1; END IF; END", "SET @a = 1 /*M!999999 , GLOBAL wait_timeout = 1 */",
+                ] {
+                    try forger.run(sql)
+                }
+                #expect(try !admin.rows(".events").contains { $0.contains("a setting of the database") })
                 try admin.ok("SET GLOBAL long_query_time = 987654")
                 #expect(try admin.rows(".events").contains { $0.contains(#"{"what":"SET GLOBAL long_query_time = ?","by":"boss from"#) })
                 master.kill()
@@ -233,16 +240,23 @@ extension WholeClusters {
             try Cluster.withAccounts(["failover": #"{"mode": "manual"}"#], making: made) { cluster in
                 let (master, client, boss) = (cluster.master, try cluster.slave(1).login("boss"), try cluster.slave(1).login("boss"))
                 try client.ok("USE d")
-                // While the connection there is made; when it was sent; when its id was.
-                for before in [nil, nil, ".id killed"] {
-                    if let before { try client.ok(before) }
+                func killInsert() throws {
                     try master.hold()
                     try client.ask("INSERT INTO t VALUES ('killed')")
                     try boss.ok(".kill \(try waitFor("it waits") { try boss.ok(".sessions").rows.first { $0[8] == "the master" }?[1] }) query")
                     kill(master.pid, SIGCONT)
                     #expect(try client.reply().error?.code == "1317")
+                }
+                // While the connection there is made; when it was sent; when its id was.
+                for before in [nil, nil, ".id killed"] {
+                    if let before { try client.ok(before) }
+                    try killInsert()
                     try client.ok("INSERT INTO t VALUES (CURRENT_USER())")
                 }
+                for sql in ["BEGIN", ".id whole"] { try client.ok(sql) }
+                try killInsert()
+                try client.refused("ID-GONE", "INSERT INTO t VALUES ('without the id')")
+                try client.ok("ROLLBACK")
                 #expect(try client.rows("SELECT who, COUNT(*) FROM t GROUP BY who") == ["boss@localhost|3"])
                 try client.ok(".id killed")
                 try client.ok("INSERT INTO t VALUES ('its id is unused')")
