@@ -43,7 +43,7 @@ enum ClientAccount {
                 if connection.target.account.host != nil, user.hasSuffix("@localhost") { return done(.failure(notFromThere)) }
                 connection.isByPasswordAlone = isByPasswordAlone(definition)
                 connection.noteProof(by: definition)
-                connection.provenHash = NativePassword.publicKey(in: definition)
+                connection.provenHash = NativePassword.publicKey(in: definition, plugin: connection.relayed?.plugin)
                 ask(question, connection, done)
             }
         }

@@ -46,11 +46,13 @@ package final class ControlConnection {
     }
 
     /// Runs all of them in order, until one fails.
-    package func queries(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) {
+    package func queries(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) { run(statements[...], done) }
+
+    private func run(_ statements: ArraySlice<String>, _ done: @escaping (Result<Void, DatabaseError>) -> Void) {
         guard let first = statements.first else { return done(.success(())) }
         query(first) { [self] result in
             switch result {
-            case .success: queries(Array(statements.dropFirst()), done: done)
+            case .success: run(statements.dropFirst(), done)
             case .failure(let error): done(.failure(error))
             }
         }

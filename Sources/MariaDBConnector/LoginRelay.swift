@@ -45,10 +45,18 @@ package enum NativePassword {
         return Digests.equal(Digests.sha1(once), hash) ? once : nil
     }
 
-    /// What the server holds of an account of `ed25519`, and its client can make of the password.
-    static func publicKey(in definition: String) -> [UInt8]? {
-        guard let start = definition.firstRange(of: "ed25519 USING '")?.upperBound else { return nil }
-        return Digests.decodedBase64(definition[start...].prefix { $0 != "'" })
+    /// The stored credential of an `ed25519` or `parsec` account, in the binary form that its client derives from the password.
+    static func publicKey(in definition: String, plugin: String?) -> [UInt8]? {
+        let isParsec = plugin == "parsec"
+        guard let start = definition.firstRange(of: isParsec ? "parsec USING '" : "ed25519 USING '")?.upperBound else { return nil }
+        let stored = definition[start...].prefix { $0 != "'" }
+        guard isParsec else { return Digests.decodedBase64(stored) }
+        // The text is `P<iteration factor>:<salt>:<key>`; the binary form has the factor as one byte.
+        let parts = stored.split(separator: ":")
+        guard parts.count == 3, let factor = UInt8(parts[0].dropFirst(), radix: 36), let salt = Digests.decodedBase64(parts[1]),
+            let key = Digests.decodedBase64(parts[2])
+        else { return nil }
+        return [UInt8(ascii: "P"), factor] + salt + key
     }
 
     /// As `CREATE USER` has it: `*` and forty digits.

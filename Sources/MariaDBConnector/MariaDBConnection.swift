@@ -172,7 +172,7 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Runs a small statement of the node's own and gives its rows back as text; at most 1,000 rows.
+    /// Runs a small statement of the node's own and gives its rows back as text, up to `CollectedRows.bytesMax`.
     package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
 
     package func query(_ sql: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {

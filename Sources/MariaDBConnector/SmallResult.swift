@@ -26,9 +26,16 @@ package struct SmallResult: Sendable {
     }
 }
 
-/// Gathers a small result set; of several results the last one with rows counts.
+/// Gathers a result set in memory; of several results the last one with rows counts. A result beyond the limit is an error, never a shorter list.
 final class CollectedRows: ResultSink {
-    static let rowsMax = 1000
+    /// Each row counts with its payload and `rowOverheadBytes`.
+    static let bytesMax = 128 << 20
+    private static let rowOverheadBytes = 64
+    /// ER_OUT_OF_RESOURCES
+    private static let tooLarge = DatabaseError(
+        number: 1041, state: "HY000", message: Array("the result of one of the node's own queries is larger than \(bytesMax >> 20) MiB".utf8))
+
+    private var bytes = 0
     private let done: (Result<SmallResult, DatabaseError>) -> Void
     private var result = SmallResult()
 
@@ -39,7 +46,8 @@ final class CollectedRows: ResultSink {
     }
 
     func row(_ row: borrowing ResultRow) -> Bool {
-        guard result.rows.count < Self.rowsMax else { return true }
+        bytes += row.payload.count + Self.rowOverheadBytes
+        guard bytes <= Self.bytesMax else { return true }
         var fields: [String?] = []
         row.forEachField { fields.append($0.map { String(decoding: $0, as: UTF8.self) }) }
         result.rows.append(fields)
@@ -47,7 +55,7 @@ final class CollectedRows: ResultSink {
     }
 
     func ended(_ summary: ResultSummary) {
-        if !summary.more { done(.success(result)) }
+        if !summary.more { done(bytes <= Self.bytesMax ? .success(result) : .failure(Self.tooLarge)) }
     }
 
     func failed(_ error: DatabaseError) { done(.failure(error)) }

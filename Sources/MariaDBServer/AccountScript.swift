@@ -9,6 +9,8 @@ package enum AccountScript {
         var lines = [
             // Accounts are this node's own: on the slaves they would overwrite theirs.
             "SET SESSION sql_log_bin = 0;",
+            // The script must mean the same under every sql_mode of the server.
+            "SET SESSION sql_mode = NO_ENGINE_SUBSTITUTION, autocommit = 1;",
             // Whoever is root on the machine stays root in the database; no password, no other host, no nameless user.
             "ALTER USER IF EXISTS 'root'@'localhost' IDENTIFIED VIA unix_socket;",
             // No FLUSH PRIVILEGES after a DELETE here: errors of what follows one are not logged.
@@ -29,7 +31,9 @@ package enum AccountScript {
             let user = "\(Quoting.text(account.name))@'localhost'"
             // Every account may set its own password, and replicates that. It then changes the first of two: by the other the node still logs in.
             let password = "mysql_native_password USING PASSWORD(\(Quoting.text(account.password)))"
-            statements.append("\(replacing ? "CREATE OR REPLACE" : "ALTER") USER \(user) IDENTIFIED VIA \(password) OR \(password)")
+            // The server's max_user_connections and default_password_lifetime are meant for applications' accounts.
+            let limits = "WITH MAX_USER_CONNECTIONS \(Int32.max) PASSWORD EXPIRE NEVER"
+            statements.append("\(replacing ? "CREATE OR REPLACE" : "ALTER") USER \(user) IDENTIFIED VIA \(password) OR \(password) \(limits)")
             statements += account.privileges.map { "GRANT \($0) TO \(user)" }
         }
         return statements

@@ -9,7 +9,7 @@ enum Arguments {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
         // --no-defaults counts only as the very first.
-        return ["--no-defaults"] + tunable(options) + options.extra.map { "--\($0.name)=\($0.value)" } + owned(options, paths) + asRoot()
+        return ["--no-defaults"] + tunable(options) + options.extra.flatMap(\.arguments) + owned(options, paths) + asRoot()
     }
 
     /// What an operator may not set.
@@ -18,22 +18,22 @@ enum Arguments {
     }
 
     /// mariadb-install-db's, which runs in the directory it fills: it is a script that breaks a path with a space in it apart. What makes it durable is one sync of the whole when it is done, so it need not sync each step.
-    static func installer() -> [String] {
+    static func installer(_ extra: [ServerSetting] = []) -> [String] {
         [
             // --force: no look at the machine's name, which a container may not resolve.
             "--no-defaults", "--force", "--skip-test-db", "--skip-name-resolve", "--datadir=.", "--tmpdir=../mariadb.tmp",
             // One root@localhost through the socket, and no account that is open until the first start closes it.
             "--auth-root-authentication-method=socket", "--auth-root-socket-user=root",
-            "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=16M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0",
+            "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0",
             "--innodb-flush-method=nosync", "--sync-frm=0", "--skip-log-bin", "--loose-feedback=OFF",
-        ] + asRoot()
+        ] + extra.filter(\.shapesFiles).flatMap(\.arguments) + asRoot()
     }
 
     /// What an operator may set otherwise.
     private static func tunable(_ options: PrivateServerOptions) -> [String] {
         [
             "--character-set-server=utf8mb4", "--collation-server=utf8mb4_general_ci", "--default-storage-engine=InnoDB",
-            "--performance-schema=0", "--max-binlog-size=256M", "--loose-feedback=OFF",
+            "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
             // One thread applies, as MariaDB does by itself. Four take twice the CPU for small transactions and reach half the speed, since each
             // is handed over between them.
             "--slave-parallel-threads=0",
@@ -74,8 +74,10 @@ enum Arguments {
             "--sync-binlog=\(durable ? 1 : 0)", "--innodb-flush-log-at-trx-commit=\(durable ? 1 : 2)", "--read-only=\(durable ? 0 : 1)",
             // The node's journal is the durable copy of what the relay log holds.
             "--relay-log=relay", "--relay-log-recovery=1", "--relay-log-purge=1", "--sync-relay-log=0",
-            "--skip-slave-start", "--slave-net-timeout=60", "--slave-max-allowed-packet=1G", "--max-allowed-packet=64M",
+            "--skip-slave-start", "--slave-net-timeout=60", "--slave-max-allowed-packet=1G",
             "--event-scheduler=OFF",
+            // From 11.4 on the server refuses to purge binlog files while no replica is connected. The node decides what to purge.
+            "--loose-slave-connections-needed-for-purge=0",
         ]
     }
 

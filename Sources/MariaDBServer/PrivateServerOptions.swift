@@ -10,6 +10,28 @@ package struct ServerSetting: Sendable, Equatable {
         self.name = name
         self.value = value
     }
+
+    /// These options are switches that take no value.
+    private static let switches: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
+    /// These options determine the format of the data files, so the files must be created with them.
+    private static let fileFormat: Set<String> = [
+        "innodb_page_size", "innodb_data_file_path", "innodb_undo_tablespaces", "innodb_checksum_algorithm", "aria_block_size",
+        "lower_case_table_names",
+    ]
+
+    /// The name with underscores and without the `loose` prefix.
+    private var plainName: String { String(name.replacing("-", with: "_").trimmingPrefix("loose_")) }
+
+    var shapesFiles: Bool { Self.fileFormat.contains(plainName) }
+
+    /// The setting on mariadbd's command line.
+    var arguments: [String] {
+        let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())
+        if Self.switches.contains(plainName) { return isOff ? [] : ["--\(name)"] }
+        // After these prefixes mariadbd takes every value but 0 for true.
+        if isOff, ["skip_", "disable_", "enable_"].contains(where: plainName.hasPrefix) { return ["--\(name)=0"] }
+        return ["--\(name)=\(value)"]
+    }
 }
 
 /// A database account that the node itself uses, for `localhost` only. Made again at every start.

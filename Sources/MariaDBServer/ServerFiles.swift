@@ -16,10 +16,10 @@ struct ServerFiles {
     }
 
     /// Runs the installer beside the final place and renames its work when it is whole and on disk. False when stop was asked for.
-    func create(installer: String, log: ServerLog, stop: StopRequest) throws(ServerProblem) -> Bool {
+    func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest) throws(ServerProblem) -> Bool {
         try checkSpace()
         try System.makeDirectory(paths.creating)
-        let child = try ChildProcess(installer, Arguments.installer(), in: paths.creating, log: log)
+        let child = try ChildProcess(installer, Arguments.installer(settings), in: paths.creating, log: log)
         switch child.wait(stop: stop, untilMs: System.monotonicMs() + Self.createTimeoutMs) {
         case .exit: break
         case .stop:

@@ -106,7 +106,7 @@ struct ServerLife {
         _ = try ProgramSearch.server(named: options.program)
         let installer = try ProgramSearch.installer(named: options.installProgram)
         report(.creating)
-        return try files.create(installer: installer, log: log, stop: stop)
+        return try files.create(installer: installer, options.extra, log: log, stop: stop)
     }
 
     private enum Start {

@@ -19,7 +19,7 @@ enum SnapshotLog {
         return nil
     }
 
-    /// From `xtrabackup_binlog_info`: file, offset and GTIDs, with tabs between them.
+    /// From mariadb-backup's position file: file, offset and GTIDs, with tabs between them.
     static func position(info text: String) -> Position? {
         let fields = text.split(separator: "\n", omittingEmptySubsequences: false).first?.split(separator: "\t") ?? []
         return fields.count > 2 ? position(list: fields[2]) : nil

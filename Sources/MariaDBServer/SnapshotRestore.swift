@@ -172,15 +172,22 @@ package final class SnapshotRestore: Sendable {
             report(.preparing)
             let log = try newLog()
             let child = try ChildProcess(
-                try ProgramSearch.backup(), ["--no-defaults", "--prepare", "--target-dir=\(paths.receiving)", "--tmpdir=\(paths.receiving)"],
+                try ProgramSearch.backup(),
+                // The copy's own option file has the page size and the layout of the system tablespace.
+                ["--defaults-file=\(paths.receiving)/backup-my.cnf", "--prepare", "--target-dir=\(paths.receiving)", "--tmpdir=\(paths.receiving)"],
                 in: paths.receiving, log: log)
             guard child.wait(stop: stop, untilMs: .max) == .exit else {
                 child.end(graceMs: 0)
                 return false
             }
             try SnapshotLog.check(log, program: "mariadb-backup --prepare", how: child.reap())
-            let told = System.read(paths.receiving + "/xtrabackup_binlog_info", bytesMax: 4096).map { String(decoding: $0, as: UTF8.self) } ?? ""
-            guard let position = SnapshotLog.position(info: told) else { throw .snapshotUnusable("xtrabackup_binlog_info holds no position") }
+            // MariaDB 11.1 renamed the file.
+            let file = ["mariadb_backup_binlog_info", "xtrabackup_binlog_info"].lazy.compactMap {
+                System.read("\(paths.receiving)/\($0)", bytesMax: 4096)
+            }.first
+            guard let position = SnapshotLog.position(info: String(decoding: file ?? [], as: UTF8.self)) else {
+                throw .snapshotUnusable("mariadb-backup left no binlog position in it")
+            }
             guard position == summary.position else { throw .snapshotUnusable("it is at \(position), not at \(summary.position)") }
             try files.finish(position)
             return !stop.isMade

@@ -44,16 +44,18 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         self.service = service
         self.channel = channel
         replies = MySQLReplies(channel)
-        packets = PacketReader(payloadBytesMax: Self.requestBytesMax(service))
+        packets = PacketReader(payloadBytesMax: service.packetBytesMax)
         salts = [try Digests.random(Greeting.saltBytes).map { $0 % 126 + 1 }]
         channel.highWater = service.settings.limits.outputBufferBytes
         channel.budget = service.common.output
+        replies.sessionStatus = { [weak self] in self?.session.status(reported: $0) ?? [] }
     }
 
     func greet() {
         let greeting = Greeting(
             serverVersion: service.serverVersion, connectionID: service.connectionID(of: session), salt: salts[0],
-            capabilities: service.common.encryption.servesClients ? Offer.capabilities.union(.tls) : Offer.capabilities)
+            capabilities: service.common.encryption.servesClients ? Offer.capabilities.union(.tls) : Offer.capabilities,
+            collation: service.greeting.collation, status: service.greeting.status)
         replies.send(greeting.payload, sequence: 0)
         service.loop.after(milliseconds: ClientService.loginMs) { [weak self] in
             // However much it has said by then.
@@ -68,6 +70,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         // It says that it has something, or good-bye: then its connection ends, too.
         if case .feeding = state { return }
         let isInStep = replies.isInStep
+        packets.payloadBytesMax = service.packetBytesMax
         if let compression = replies.compression {
             guard compression.take(bytes, bytesMax: service.requestRoomBytes, { packets.append($0) }) else {
                 service.log.warning("a client was disconnected whose compressed requests are damaged, or beyond limits.allRequestBytes")
@@ -108,9 +111,6 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             channel.close()
         }
     }
-
-    /// A private database takes as much (`max_allowed_packet`).
-    private static func requestBytesMax(_ service: ClientService) -> Int { max(service.settings.limits.lineBytes, 64 << 20) }
 
     // MARK: Requests
 
@@ -166,7 +166,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.values(payload)) }
         case .executeBulk(let id, let payload): execute(id, "EXECUTE") { .execution($0.bulkValues(payload)) }
         case .sendLongData(let id, let parameter, let bytes):
-            guard let statement = statements[id], statement.longBytes <= Self.requestBytesMax(service) else { return }
+            guard let statement = statements[id], statement.longBytes <= service.packetBytesMax else { return }
             longBytes += bytes.count
             statement.add(bytes, to: parameter)
         case .closeStatement(let id):
@@ -238,7 +238,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private func execute(_ id: UInt32, _ verb: String, _ form: (ClientStatement) -> StatementForm) {
         guard let statement = statements[id] else { return refuseUnknown(id, verb) }
         longBytes -= statement.longBytes
-        guard statement.longBytes <= Self.requestBytesMax(service) else {
+        guard statement.longBytes <= service.packetBytesMax else {
             statement.dropLong()
             return refuse(
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"

@@ -28,6 +28,8 @@ final class MySQLReplies: ReplySink {
     private var text: [UInt8] = []
     /// As the database told it last: whether a transaction is open, and more.
     private var status: ServerStatus = .autocommit
+    /// Gives the session's flags for a reply, from those that a database sent with it, if any.
+    var sessionStatus: (ServerStatus?) -> ServerStatus = { $0 ?? .autocommit }
     /// Of the session's changes, until the next packet that can tell them.
     private var untold: [UInt8] = []
     /// What the last request was refused with, where that was by the node.
@@ -126,6 +128,8 @@ final class MySQLReplies: ReplySink {
     func columns(_ columns: [ColumnDefinition]) {
         guard let shape = begin() else { return }
         (isInRows, passesRows) = (true, false)
+        // The EOF packet after the columns may be sent before the database reports the flags.
+        if !capabilities.contains(.deprecateEOF) { status = status(at: ResultEnd()).union(status.intersection(.moreResults)) }
         switch shape.kind {
         case .result, .preparation, .fetched: break
         case .nothing, .done, .end, .text: return
@@ -183,6 +187,7 @@ final class MySQLReplies: ReplySink {
         guard case .preparation(let own)? = begin()?.kind else { return }
         own.prepared = statement
         own.described = statement.columns
+        status = status(at: ResultEnd())
         var payload: [UInt8] = [0]
         payload.append(littleEndian: own.id)
         payload.append(littleEndian: UInt16(clamping: statement.columns.count))
@@ -216,16 +221,22 @@ final class MySQLReplies: ReplySink {
         self.sequence = sequence &+ 1
     }
 
+    /// Only a database knows whether the open transaction is read-only.
+    private func status(at end: ResultEnd) -> ServerStatus {
+        var new = sessionStatus(end.status).subtracting([.sessionChanged, .moreResults])
+        if end.status == nil, new.contains(.inTransaction) { new.formUnion(status.intersection(.inReadOnlyTransaction)) }
+        return new.union(end.more ? .moreResults : [])
+    }
+
     func ended(_ end: ResultEnd) {
         guard let shape = begin() else { return }
-        status = (end.status ?? status.intersection([.autocommit, .inTransaction])).subtracting([.sessionChanged, .moreResults]).union(
-            end.more ? .moreResults : [])
+        let final = status(at: end)
+        status = final
         switch shape.kind {
         case .result, .fields, .fetched:
             if status.contains(.cursorExists), shape.hasCursor, !shape.isCall { owesEOF = false }
             endColumns(warnings: end.warnings)
-            status = (end.status ?? status.intersection([.autocommit, .inTransaction])).subtracting([.sessionChanged, .moreResults]).union(
-                end.more ? .moreResults : [])
+            status = final
             if !isInRows, !isRows(shape) {
                 sendOK(end)
             } else if capabilities.contains(.deprecateEOF) {
@@ -285,15 +296,8 @@ final class MySQLReplies: ReplySink {
     /// A command's answer is a row of its fields.
     func done(_ fields: [ReplyField]) {
         guard let shape = begin() else { return }
-        guard case .result = shape.kind, !fields.isEmpty else { return ended(ResultEnd(status: status)) }
+        guard case .result = shape.kind, !fields.isEmpty else { return ended(ResultEnd()) }
         table(fields.map(\.name), [fields.map(\.value)])
-    }
-}
-
-extension ResultEnd {
-    fileprivate init(status: ServerStatus) {
-        self.init()
-        self.status = status
     }
 }
 

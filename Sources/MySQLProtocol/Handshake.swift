@@ -11,12 +11,16 @@ package struct Greeting: Sendable {
     package let salt: [UInt8]
     let capabilities: Capabilities
     let collation: UInt8
+    let status: ServerStatus
 
     /// - Parameter salt: 20 random bytes, none of them zero.
-    package init(serverVersion: String, connectionID: UInt32, salt: [UInt8], capabilities: Capabilities, collation: UInt8 = 45) {
+    package init(
+        serverVersion: String, connectionID: UInt32, salt: [UInt8], capabilities: Capabilities, collation: UInt8 = 45,
+        status: ServerStatus = .autocommit
+    ) {
         precondition(salt.count == Self.saltBytes && !salt.contains(0), "a salt is \(Self.saltBytes) bytes, none of them zero")
         (self.serverVersion, self.connectionID, self.salt) = (serverVersion, connectionID, salt)
-        (self.capabilities, self.collation) = (capabilities, collation)
+        (self.capabilities, self.collation, self.status) = (capabilities, collation, status)
     }
 
     package var payload: [UInt8] {
@@ -26,7 +30,7 @@ package struct Greeting: Sendable {
         bytes.append(nulTerminated: salt[..<8])
         bytes.append(littleEndian: UInt16(truncatingIfNeeded: capabilities.rawValue))
         bytes.append(collation)
-        bytes.append(littleEndian: OKPacket.autocommit)
+        bytes.append(littleEndian: status.rawValue)
         bytes.append(littleEndian: UInt16(truncatingIfNeeded: capabilities.rawValue >> 16))
         bytes.append(UInt8(Self.saltBytes + 1))
         bytes.append(contentsOf: repeatElement(0, count: 6))

@@ -41,7 +41,7 @@ package struct PacketReader: Sendable {
     /// Below this, what was read is left in front of the rest: moving it would cost more than it frees.
     private static let compactedBytesMin = 64 << 10
 
-    private let payloadBytesMax: Int
+    package var payloadBytesMax: Int
     private var buffer: [UInt8] = []
     /// Where in `buffer` the next packet begins.
     private var start = 0

@@ -39,6 +39,11 @@ package struct StatementEnd: Sendable, Equatable {
     package static let cursorExists = ServerStatus(rawValue: 0x0040)
     /// Of a cursor: there are no more.
     package static let lastRowSent = ServerStatus(rawValue: 0x0080)
+    /// The session's `sql_mode` has NO_BACKSLASH_ESCAPES. Drivers escape values by this flag.
+    package static let noBackslashEscapes = ServerStatus(rawValue: 0x0200)
+    package static let inReadOnlyTransaction = ServerStatus(rawValue: 0x2000)
+    /// The session's `sql_mode` has ANSI_QUOTES.
+    package static let ansiQuotes = ServerStatus(rawValue: 0x8000)
     /// A `SessionChange` came along.
     package static let sessionChanged = ServerStatus(rawValue: 0x4000)
 }

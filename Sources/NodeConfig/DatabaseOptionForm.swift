@@ -10,7 +10,8 @@ extension ValueForm<[DatabaseOption]> {
                 for member in members where !member.value.content.isNull {
                     let name = String(member.name.map { $0 == "-" ? "_" : $0 })
                     let value = optionValue(member.value.content)
-                    if let message = refusal(ofName: name) ?? refusal(ofRepeated: name, in: options) {
+                    let refused = refusal(ofName: name) ?? OptionRules.refusal(of: DatabaseOption(name: name, value: value ?? ""))
+                    if let message = refused ?? refusal(ofRepeated: name, in: options) {
                         faults.append(Fault(name: member.name, place: member.place, message: message))
                     } else if let value {
                         options.append(DatabaseOption(name: name, value: value))
@@ -44,7 +45,7 @@ extension ValueForm<[DatabaseOption]> {
         guard (2...64).contains(letters.count), letters.allSatisfy(isNameByte), letters.first != UInt8(ascii: "_") else {
             return "an option's name is 2 to 64 small letters, digits, - or _, without the leading --"
         }
-        return OwnedOptions.owns(name) ? "the node itself sets this of its private MariaDB: take it out" : nil
+        return nil
     }
 
     private static func isNameByte(_ byte: UInt8) -> Bool {
@@ -58,33 +59,5 @@ extension ValueForm<[DatabaseOption]> {
 extension JSONValue.Content {
     var isNull: Bool {
         if case .null = self { true } else { false }
-    }
-}
-
-/// The options of mariadbd that a node sets itself, or that would take the server from its hands.
-enum OwnedOptions {
-    private static let names = [
-        "max_connections", "max_allowed_packet", "event_scheduler", "tmpdir", "secure_file_priv", "local_infile",
-        "server_id", "read_only", "super_read_only", "socket", "port", "extra_port", "datadir", "basedir", "networking", "bind_address",
-        "log_slave_updates", "log_replica_updates", "sync_binlog", "encrypt_binlog", "expire_logs_days", "max_binlog_total_size", "log_basename",
-        "innodb_flush_log_at_trx_commit", "innodb_read_only", "init_file", "pid_file", "log_error", "user", "chroot", "bootstrap", "grant_tables",
-        "help", "version", "verbose", "print_defaults", "sysdate_is_now", "transaction_read_only", "name_resolve",
-        "proxy_protocol_networks", "max_connect_errors", "init_rpl_role", "sync_relay_log", "require_secure_transport",
-    ]
-
-    private static let families = [
-        "log_bin", "binlog_", "gtid_", "rpl_", "plugin_", "relay_log", "slave_", "replica_", "replicate_", "master_", "report_", "wsrep_",
-        "defaults_", "ssl_", "tls_",
-    ]
-
-    /// What mariadbd lets one put before the name of an option.
-    private static let modifiers = ["loose_", "skip_", "enable_", "disable_", "maximum_", "autoset_"]
-
-    /// True also for `skip_…` and the like, and for a shortened name: mariadbd takes any beginning that fits one option only.
-    ///
-    /// `name` is in lower case, with `_` between words.
-    static func owns(_ name: String) -> Bool {
-        if let modifier = modifiers.first(where: name.hasPrefix) { return owns(String(name.dropFirst(modifier.count))) }
-        return names.contains { $0.hasPrefix(name) } || families.contains { name.hasPrefix($0) || $0.hasPrefix(name) }
     }
 }

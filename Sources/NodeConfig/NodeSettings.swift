@@ -74,6 +74,8 @@ package struct MySQLSettings: Sendable, Equatable {
 /// Where load balancers, Prometheus and browsers connect.
 package struct HTTPSettings: Sendable, Equatable {
     package var listen = Listening.automatic
+    /// The labels that a probe's `tag_…` parameters are compared with.
+    package var tags: [String: String] = [:]
 
     package static let portOffset: UInt16 = 200
 }
@@ -212,8 +214,7 @@ package struct PoolSettings: Sendable, Equatable {
 package struct LimitSettings: Sendable, Equatable {
     package var connectionsMax = 10_000
     package var lineBytes = 16 << 20
-    /// What other nodes pass on of their clients, whose drivers send as much as a database takes, with a little besides.
-    package var forwardedBytes: Int { max(lineBytes, 64 << 20) + 4096 }
+
     package var pipelinedRequests = 1024
     /// 0: never.
     package var idleMs = 0
@@ -223,8 +224,8 @@ package struct LimitSettings: Sendable, Equatable {
     package var allRequestBytes = 256 << 20
     package var allOutputBytes = 256 << 20
 
-    /// One request always has room.
-    package var requestMemoryBytes: Int { max(allRequestBytes, lineBytes) }
+    /// The node warns when its disk has less free space. Nil: a tenth of the disk, and at most 10 GiB.
+    package var diskFreeBytesMin: Int?
 }
 
 /// What a client's session may do.

@@ -1,4 +1,5 @@
 package import ClusterModel
+import Glibc
 
 /// What must hold between settings that are right each by itself.
 ///
@@ -11,6 +12,7 @@ extension SettingsDraft {
         checkSecret()
         checkTLS()
         checkDatabase()
+        checkDataDirectory()
         checkReplication()
     }
 
@@ -144,6 +146,11 @@ extension SettingsDraft {
             for key in ["socket", "host", "port", "user", "password", "passwordFile"] where isGiven("database.\(key)") {
                 refuse("database.\(key)", "is for an external database: set database.mode to \"external\", or take this out")
             }
+            // The text protocol follows the packet limit unless it has its own.
+            if !isGiven("limits.lineBytes"), let bytes = settings.database.packetBytes {
+                settings.limits.lineBytes = max(settings.limits.lineBytes, bytes)
+            }
+            checkTimeZone()
         case .external:
             for key in ["program", "installProgram", "options"] where isGiven("database.\(key)") {
                 refuse("database.\(key)", "is for a private database, which the node starts itself: take this out")
@@ -151,6 +158,28 @@ extension SettingsDraft {
             checkExternalDatabase()
         }
     }
+
+    /// mariadbd does not start with a named zone until the time zone tables are loaded, and a new database has none.
+    private mutating func checkTimeZone() {
+        guard let zone = settings.database.option("default_time_zone"), zone.first?.isLetter == true, zone.uppercased() != "SYSTEM" else { return }
+        guard let data = settings.data ?? settings.listen.map({ "./ddbnode-data/node-\($0.port)" }), !exists(data + "/mariadb") else { return }
+        refuse(
+            "database.options",
+            "default_time_zone: a new database has no time zone tables; give an offset such as \"+01:00\", or start the node with TZ=\(zone)")
+    }
+
+    private mutating func checkDataDirectory() {
+        guard let data = settings.data, isSound("data"), !exists(data + "/node.state") else { return }
+        guard ["ibdata1", "aria_log_control", "mysql/db.frm", "mysql.ibd"].contains(where: { exists(data + "/" + $0) }) else { return }
+        refuse(
+            "data",
+            """
+            \(quoted(data)) is a MariaDB data directory, and the node would start an empty database beside its files: choose an empty directory. \
+            To found a cluster on this data, stop its server and move the directory to <data>/mariadb of the master
+            """)
+    }
+
+    private func exists(_ path: String) -> Bool { access(path, F_OK) == 0 }
 
     private mutating func checkExternalDatabase() {
         switch (isGiven("database.socket"), isGiven("database.host")) {

@@ -38,6 +38,9 @@ extension SettingKey {
             "http.listen", \.http.listen, .listening, flag: FlagName("--http-listen", \.httpListen), fallback: "127.0.0.1, at the node's port + 200",
             "Where load balancers, Prometheus and browsers connect: probes, metrics, the dashboard."),
         SettingKey(
+            "http.tags", \.http.tags, .tags, reloadable: true,
+            "Labels of this node, such as `{\"dc\": \"east\"}`; the probe `/replica?tag_dc=east` passes only on nodes that have the label."),
+        SettingKey(
             "master", \.master, address.orNone(), flag: FlagName("--master", \.master),
             "The master to follow: for a slave or a witness, and only for those."),
         SettingKey(
@@ -108,7 +111,8 @@ extension SettingKey {
             "mariadb-install-db, for a private database."),
         SettingKey(
             "database.options", \.database.options, .databaseOptions,
-            "Further mariadbd options for a private database, such as `{\"innodb_buffer_pool_size\": \"1G\"}`; not those that the node sets itself."),
+            "Further mariadbd options for a private database, such as `{\"innodb_buffer_pool_size\": \"1G\"}`; see [server options](#server-options)."
+        ),
         SettingKey(
             "database.socket", \.database.socket, ValueForm.text("a path of 1 to 107 bytes", where: isSocketPath).orNone(),
             "The Unix socket of an external database."),
@@ -134,7 +138,9 @@ extension SettingKey {
             "pool.connectionsMax", \.pool.connectionsMax, .whole(1...10_000), reloadable: true, "Database connections for clients' statements."),
         SettingKey("pool.idleMs", \.pool.idleMs, .whole(1000...dayMs), reloadable: true, "An unused database connection is closed after this."),
         SettingKey("limits.connectionsMax", \.limits.connectionsMax, .whole(1...1_000_000), reloadable: true, "Clients connected at a time."),
-        SettingKey("limits.lineBytes", \.limits.lineBytes, .whole(1024...1 << 30), reloadable: true, "The longest request."),
+        SettingKey(
+            "limits.lineBytes", \.limits.lineBytes, .whole(1024...1 << 30), reloadable: true,
+            fallback: "16777216, or `max_allowed_packet` in `database.options` if that is larger", "The longest request."),
         SettingKey(
             "limits.pipelinedRequests", \.limits.pipelinedRequests, .whole(1...65_536), reloadable: true,
             "Requests a client may send ahead of their replies; the node reads no further until some are answered."),
@@ -153,6 +159,9 @@ extension SettingKey {
         SettingKey(
             "limits.allOutputBytes", \.limits.allOutputBytes, .whole(1 << 20...1 << 40), reloadable: true,
             "Replies held for all clients together that don't read them; beyond it each is held little."),
+        SettingKey(
+            "limits.diskFreeBytesMin", \.limits.diskFreeBytesMin, ValueForm.whole(0...1 << 50).orNone(), reloadable: true,
+            fallback: "a tenth of the disk, at most 10 GiB", "`health` warns when the disk of `data` has less free space than this; 0: never."),
         SettingKey(
             "session.readYourWritesMs", \.session.readYourWritesMs, .whole(0...600_000), reloadable: true,
             "How long a read on a slave waits for the session's own forwarded writes."),
@@ -190,7 +199,7 @@ extension SettingKey {
             "replication.binlogBytesMax", \.replication.binlogBytesMax, .whole(1 << 20...1 << 50), reloadable: true,
             "A private database's binlog is kept for nodes that are away up to this size; a node that needs more then takes a snapshot."),
         SettingKey(
-            "replication.binlogKeepMs", \.replication.binlogKeepMs, .whole(0...30 * dayMs), reloadable: true,
+            "replication.binlogKeepMs", \.replication.binlogKeepMs, .whole(0...365 * dayMs), reloadable: true,
             "How long a file of the binlog is kept at least, though every node has it."),
         SettingKey(
             "replication.compression", \.replication.compression, .flag, reloadable: true,

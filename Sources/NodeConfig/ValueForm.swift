@@ -216,6 +216,28 @@ extension ValueForm<[String]> {
     }
 }
 
+extension ValueForm<[String: String]> {
+    private static var tagsMax: Int { 64 }
+
+    static var tags: Self {
+        Self(
+            "an object of up to \(tagsMax) texts, numbers or booleans",
+            read: { content in
+                guard case .object(let members) = content, members.count <= tagsMax else { return nil }
+                var tags: [String: String] = [:]
+                for member in members {
+                    switch member.value.content {
+                    case .string(let text), .number(let text): tags[member.name] = text
+                    case .bool(let value): tags[member.name] = String(value)
+                    case .null, .array, .object: return nil
+                    }
+                }
+                return tags
+            },
+            write: { $0.isEmpty ? nil : $0.map { "\($0)=\($1)" }.sorted().joined(separator: " ") })
+    }
+}
+
 extension ValueForm<Secret> {
     static func secret(_ bytes: ClosedRange<Int>) -> Self {
         Self(

@@ -9,6 +9,7 @@ import NodeCore
 import NodeLogging
 import Observing
 import Sessions
+import StatementGate
 import SystemIO
 
 /// Where the clients of one protocol connect, besides the node's own port.
@@ -25,6 +26,12 @@ import SystemIO
     private let front: Front
     private var listeners: [Listener] = []
     private(set) var addresses: [NodeAddress] = []
+    /// The absolute path of the Unix socket; empty if there is none.
+    private var socketPath = ""
+
+    var endpoints: EndpointVariables {
+        EndpointVariables(socket: socketPath, host: addresses.first?.host ?? "", port: addresses.first?.port ?? 0)
+    }
 
     init(_ node: Node, _ front: Front) { (self.node, self.front) = (node, front) }
 
@@ -96,6 +103,9 @@ import SystemIO
         let listener = try Listener(node.context.loop, folder: place, name: name, accepted: accepted, exhausted: exhausted)
         listeners.append(listener)
         guard chmod(path, 0o777) == 0 else { throw SystemError("chmod") }
+        guard let resolved = realpath(path, nil) else { throw SystemError("realpath") }
+        defer { free(resolved) }
+        socketPath = path.hasPrefix("/") ? path : String(cString: resolved)
     }
 
     private func accepted(_ descriptor: Int32) {

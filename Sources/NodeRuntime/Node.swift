@@ -75,7 +75,9 @@ import Verifying
     private(set) var databaseVersion = "-"
     /// Where clients that speak MariaDB's own protocol are told to connect; nil: nowhere.
     var mysqlAddress: NodeAddress?
-    /// The same for browsers.
+    /// What the server variables such as `socket` and `port` say to clients.
+    var endpoints = EndpointVariables()
+    /// Where browsers are told to connect.
     var httpAddress: NodeAddress?
     let startedMs = EventLoop.nowMs()
 

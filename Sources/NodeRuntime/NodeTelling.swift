@@ -186,6 +186,7 @@ extension Node: ClientHost {
     var facts: NodeFacts {
         var facts = NodeFacts(settings, id: id, uuid: directory.state.uuid, address: address)
         (facts.role, facts.roleWord, facts.roleChanges, facts.epoch) = (role, roleWord, roleChanges, epoch)
+        facts.endpoints = endpoints
         // A master that steps down answers what waits for it, with these facts, when the election is in its successor's epoch already.
         if let master = activeRole as? MasterRole { facts.epoch = master.epoch }
         (facts.masterAddress, facts.readsWords, facts.noMasterWords) = (masterAddress, readsWords, noMasterWords)

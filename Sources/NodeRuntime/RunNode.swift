@@ -11,6 +11,7 @@ import NodeLogging
 import NodeStorage
 import Observing
 import Sessions
+import StatementGate
 import SystemIO
 import TextFrontEnd
 
@@ -132,6 +133,7 @@ package func runNode(
             ?? http.open(settings.http.listen, besides: listener.port)
         if let problem { throw StartProblem(words: problem, code: ExitCode.failed) }
         (node.mysqlAddress, node.httpAddress) = (settings.mysql.advertise ?? mysql.addresses.first, http.addresses.first)
+        node.endpoints = mysql.endpoints
         log.notice(
             "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
     }

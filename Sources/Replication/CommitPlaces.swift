@@ -26,6 +26,9 @@ package struct CommitPlaces: Sendable {
             let low = UInt64(header.endPosition)
             let high = offset & ~0xffff_ffff
             offset = high + low < offset ? high + (1 << 32) + low : high + low
+        } else if !header.isArtificial, header.type != .formatDescription, header.type != .heartbeat {
+            // From MariaDB 11.4 on, the events inside a transaction have no end position.
+            offset += UInt64(header.eventBytes)
         }
     }
 

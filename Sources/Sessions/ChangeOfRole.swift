@@ -33,6 +33,11 @@ extension ClientSession {
             local.leave(with: forwarded.settings + [LostState.autocommitOff])
             return false
         }
+        if service.role == .slave, !tellsHold, local.along?.switchesAutocommitOff ?? false {
+            // The session had given its connection back. Its transactions run on the master from now on.
+            local.along?.statements.removeAll { $0 == LostState.autocommitOff }
+            forwardedSession().isAutocommitOff = true
+        }
         guard local.pinned != nil || local.offices.locks != nil, local.running == nil else { return false }
         // The slave that passes a session on sets them again itself, once it is told that this is no master any more.
         if local.keepsSettingsAlone, tellsHold ? service.role == .slave : !(forwarded?.holdsState ?? true) {

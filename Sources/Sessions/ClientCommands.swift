@@ -66,6 +66,7 @@ extension ClientSession {
             local.reset()
             forwarded?.reset()
             lastWasForwarded = false
+            beginWithServerAutocommit()
             (consistency, maxStalenessMs, confirmation) = (.session, nil, nil)
             forgetIDs()
             lost = nil

@@ -14,7 +14,7 @@ enum ClientLoad {
 
 extension ClientService {
     /// How many more bytes of requests a client may have held now.
-    package var requestRoomBytes: Int { max(0, settings.limits.requestMemoryBytes - common.requestBytes) + ClientLoad.freeBytes }
+    package var requestRoomBytes: Int { max(0, requestMemoryBytes - common.requestBytes) + ClientLoad.freeBytes }
 
     /// Who doesn't read what it asked for holds memory, and a connection of the database.
     func sweepUnread() {
@@ -37,12 +37,12 @@ extension ClientSession {
 
     func fits(_ request: ClientRequest) -> Bool {
         let bytes = request.byteCount
-        return bytes <= ClientLoad.freeBytes || service.common.requestBytes - countedBytes + bytes <= service.settings.limits.requestMemoryBytes
+        return bytes <= ClientLoad.freeBytes || service.common.requestBytes - countedBytes + bytes <= service.requestMemoryBytes
     }
 
     func refusedForMemory() -> ClientRequest {
         service.ranOut(of: .requestMemory)
-        let most = service.settings.limits.requestMemoryBytes
+        let most = service.requestMemoryBytes
         return .malformed(
             ReplyError(
                 .memoryLimit,

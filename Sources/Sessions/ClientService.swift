@@ -2,6 +2,7 @@ import ClusterModel
 package import EventLoop
 import LineProtocol
 package import MariaDBConnector
+package import MySQLProtocol
 package import NodeConfig
 import NodeCore
 package import NodeLogging
@@ -96,7 +97,14 @@ package final class ClientService {
     /// Clients' connections are opened like that from now on; those that sessions keep stay as they are.
     package func use(_ new: ClientDatabase) {
         database = new
-        if new.defaults.sqlMode != defaults.sqlMode { for session in sessions.values { session.local.keep(sqlMode: defaults.sqlMode) } }
+        if !defaults.isKnown {
+            // Drivers that logged in before the database was up were given status flags that have turned out wrong.
+            if new.defaults.status != defaults.status {
+                for session in Array(sessions.values) where session.local.keepsConnection { session.client?.close() }
+            }
+        } else if new.defaults.sqlMode != defaults.sqlMode {
+            for session in sessions.values { session.local.keep(sqlMode: defaults.sqlMode) }
+        }
         clientAccount = new.target?.account ?? clientAccount
         defaults = new.defaults
         lexicalMode = defaults.lexicalMode
@@ -201,6 +209,21 @@ extension ClientService {
         let version = node.databaseVersion.first?.isNumber ?? false ? node.databaseVersion : "10.11.0-MariaDB"
         return version.hasPrefix("10.") ? "5.5.5-\(version)" : version
     }
+    /// The collation and the status flags of the greeting.
+    package var greeting: (collation: UInt8, status: ServerStatus) { (defaults.collation, defaults.status) }
+
+    /// The largest request of a driver. The database applies its own `max_allowed_packet` if that is lower.
+    package var packetBytesMax: Int { max(settings.limits.lineBytes, defaults.packetBytes, 64 << 20) }
+
+    /// The largest request that a slave forwards: a driver's, with its envelope.
+    var forwardedBytesMax: Int { packetBytesMax + 4096 }
+
+    /// The memory for the requests of all clients. One request of the largest size always fits.
+    var requestMemoryBytes: Int {
+        let limits = settings.limits
+        return max(limits.allRequestBytes, limits.lineBytes, defaults.packetBytes > 64 << 20 ? forwardedBytesMax : 0)
+    }
+
     var role: Role { node.role }
     var masterWords: String { node.masterWords }
     /// Whether commits wait for other nodes: then a commit under way must not be broken off, since the database would let it through.

@@ -5,6 +5,7 @@ import Failover
 import Glibc
 package import LineProtocol
 import MariaDBConnector
+import MySQLProtocol
 import NodeConfig
 import NodeCore
 import NodeStorage
@@ -66,6 +67,7 @@ package final class ClientSession: TurnEndWork {
     var maxStalenessMs: Int?
     /// Its driver has asked for several statements in one request.
     package var takesSeveral = true
+    var initialAutocommit = InitialAutocommit()
     /// How the statement at hand is to be run.
     var form = StatementForm.text
     /// Of the next statement's transaction, and of the one at hand.
@@ -156,7 +158,7 @@ package final class ClientSession: TurnEndWork {
     private func gather() {
         let limits = service.settings.limits
         // Who has not said who it is need not say much.
-        let bytesMax = !isAllowed ? min(limits.lineBytes, Self.lineBytesMaxBeforeLogin) : tellsHold ? limits.forwardedBytes : limits.lineBytes
+        let bytesMax = !isAllowed ? min(limits.lineBytes, Self.lineBytesMaxBeforeLogin) : tellsHold ? service.forwardedBytesMax : limits.lineBytes
         var isDry = false
         while !awaitsLogin, !queue.isFull(requestsMax: limits.pipelinedRequests) {
             guard let request = client?.nextRequest(bytesMax: bytesMax) else {
@@ -167,7 +169,7 @@ package final class ClientSession: TurnEndWork {
             if request.isLogin { awaitsLogin = true }
         }
         countRequests()
-        if isDry, countedBytes > 0, service.common.requestBytes > limits.requestMemoryBytes, client?.dropUnfinished() ?? false {
+        if isDry, countedBytes > 0, service.common.requestBytes > service.requestMemoryBytes, client?.dropUnfinished() ?? false {
             queue.append(refusedForMemory())
             countRequests()
         }
@@ -194,6 +196,7 @@ package final class ClientSession: TurnEndWork {
     /// The request at hand is answered.
     package func finishRequest() {
         measure(isAnswered: true)
+        replies.endpoints = nil
         toSlave?.settled(isStuck ? local.hold.union(.transaction) : local.hold, lexicalBits: local.mode.bits)
         guard together == 0 else { return together -= 1 }
         isBusy = false
@@ -238,6 +241,7 @@ package final class ClientSession: TurnEndWork {
         case .command(let command): perform(command)
         case .begin(let options, let isExact):
             (local.options, local.keepsConnection) = (options, isExact)
+            beginWithServerAutocommit()
             answer([])
         case .closeCursor(let statement): closeCursor(statement)
         case .filePart, .interruption: answer(ReplyError(.badRequest, "this belongs to a statement under way"))
@@ -311,7 +315,9 @@ package final class ClientSession: TurnEndWork {
         if service.isStopping { return answer(ReplyError(.shuttingDown, "this node is stopping; connect to another one")) }
         let (mode, other) = modes
         let first = read(sql, mode)
-        if let told = (try? first.get())?.tellingOfAll(sql) { return attempt(told, isFirst: isFirst) }
+        if case .success(let what) = first, let changed = what.tellingOfAll(sql) ?? service.node.endpoints.substituted(in: sql, what) {
+            return attempt(changed, isFirst: isFirst)
+        }
         if isFirst, replies.statement?.shape == 0, case .success(let what) = first { replies.statement?.isRead(as: what, in: mode) }
         if killedRequest == queue.begun { waitsUntilMs = 0 }
         if isFirst, let lost {
@@ -344,6 +350,8 @@ package final class ClientSession: TurnEndWork {
         if isFirst, let error = obstacle(what) { return answer(error) }
         // Not before: the rest of a transaction must not run without the id that this one had.
         if isKilled(what) { return answer(.interrupted) }
+        if initialAutocommit.switchesOff(before: sql, what, form) { switchAutocommitOff() }
+        if what.facts.contains(.listsVariables) { replies.endpoints = EndpointFilter(service, isBinary: !form.isText) }
         if let target = what.killTarget {
             // What else than a number it names the session may know alone. It is soft there, too.
             return target.isEmpty ? runHere(Array("KILL SOFT ".utf8) + sql[target.lowerBound...], what) : kill(sql[target])

@@ -2,6 +2,7 @@ package import ClusterModel
 package import Failover
 package import LineProtocol
 package import NodeConfig
+package import StatementGate
 
 /// What clients' sessions have to know of their node. Each loop has the same, and is given another as a whole: nothing changes while a session looks.
 package struct NodeFacts: Sendable, Equatable {
@@ -11,6 +12,8 @@ package struct NodeFacts: Sendable, Equatable {
     package var uuid: String
     /// What others are told to connect to.
     package var address: String
+    /// Where drivers connect.
+    package var endpoints = EndpointVariables()
     /// How clients' statements are treated.
     package var role = Role.slave
     /// As clients are told it.

@@ -21,7 +21,7 @@ extension ClientSession {
     }
 
     func refusal(of result: Result<Classification, Unsorted>, as role: Role) -> ReplyError? {
-        var options = service.gateOptions(of: local.account)
+        var options = service.gateOptions(of: local.account, in: local.database)
         if local.keepsConnection {
             (options.multiStatements, options.clientFiles) = (service.settings.mysql.multiStatements && takesSeveral, local.options.sendsFiles)
         }

@@ -34,6 +34,9 @@ extension ClientSession {
         switch verb {
         case .begin(readOnly: true): readHere(sql, what)
         case .begin(readOnly: false), .xa, .setAutocommit(false), .commit(chain: true), .rollback(chain: true): forward(sql, what)
+        // The value may be DEFAULT, which is off on this server.
+        case .setAutocommit(true) where !service.defaults.autocommit && String(decoding: sql, as: UTF8.self).uppercased().contains("DEFAULT"):
+            forward(sql, what)
         // Nothing is open, so there is nothing to end: the database here says so as well as the master's.
         case .commit(chain: false), .rollback(chain: false), .savepoint, .rollbackToSavepoint, .releaseSavepoint, .setAutocommit(true):
             runHere(sql, what)

@@ -67,6 +67,9 @@ package struct Classification: Sendable, Equatable {
         return sql
     }
 
+    /// The references to variables such as `@@socket`, outside of dynamic SQL.
+    var endpointReferences: [EndpointVariables.Reference] = []
+
     /// A SET of what holds for the next statement or transaction alone: TRANSACTION without SESSION, `insert_id`.
     package internal(set) var setsOnce = false
 

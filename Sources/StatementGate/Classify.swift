@@ -84,6 +84,7 @@ private func join(_ one: Classification, _ other: Classification) throws(Unsorte
     joined.repetition.formUnion(other.repetition)
     if one.repetition.engineAt != other.repetition.engineAt { joined.repetition.engineAt = nil }
     joined.untold += other.untold
+    joined.endpointReferences += other.endpointReferences
     joined.statementCount = max(one.statementCount, other.statementCount)
     return joined
 }

@@ -19,6 +19,9 @@ package func decide(
         }
         let verdict = decide(classification, role: role, options: options, master: master())
         if case .refuse = verdict { return verdict }
+        if classification.facts.contains(.changesSystemTable) || options.isInSystemDatabase && classification.facts.contains(.mayChangeSystemTable) {
+            return .refuse(systemTableRefusal)
+        }
         return refusal(of: classification, session(), options.values).map { .refuse($0) } ?? verdict
     }
 }
@@ -47,6 +50,11 @@ private func decide(_ classification: Classification, role: Role, options: GateO
         return .refuse(Refusal(code: code, message: message))
     }
 }
+
+private let systemTableRefusal = Refusal(
+    code: .nodeOwned,
+    message: "the system tables of the mysql database cannot be dropped, altered or replaced; dump with --ignore-database=mysql, "
+        + "and move accounts with CREATE USER and GRANT")
 
 /// What depends on more than the class: a slave's sessions stay read-only, and an account that all clients share stays as it is.
 private func isNodeOwned(_ classification: Classification, _ role: Role, _ options: GateOptions) -> Bool {

@@ -6,6 +6,8 @@ package struct GateOptions: Sendable, Hashable {
     package var files: Bool
     /// The client itself hands over what LOAD DATA LOCAL reads.
     package var clientFiles = false
+    /// The session's current database is `mysql`.
+    package var isInSystemDatabase = false
     /// Clients' statements run as an account of the node's own, which they may not change.
     package var sharesAccount: Bool
     /// What the server's sessions begin with of the variables that shape definitions.

@@ -19,7 +19,7 @@ enum Keyword: String, CaseIterable {
     case lowPriority = "low_priority"
     case master, mode, modifies
     case names, next, nextval, no, not, noWriteToBinlog = "no_write_to_binlog", null
-    case off, offline, on, online, only, open, optimize, or, outfile
+    case of, off, offline, on, online, only, open, optimize, or, outfile
     case package, partition, partitions, password, precedes, precision, prepare, previous, procedure, purge
     case query
     case raise, read, reads, recursive, relay, release, releaseAllLocks = "release_all_locks", releaseLock = "release_lock"
@@ -31,7 +31,7 @@ enum Keyword: String, CaseIterable {
     case soname, spatial, sql, sqlexception, sqlstate, sqlwarning, stage, start, statement, stop
     case table, tables, tablespace, temporary, then, to, transaction, trigger, truncate
     case undo, unicode, uninstall, unique, unlock, unsigned, until, update, use, user, using
-    case value, values, varying, view
+    case value, values, variables, varying, vector, view
     case warnings, when, `where`, `while`, with, work, write
     case xa, xml, zerofill
 }

@@ -59,6 +59,12 @@
     package static let takesTime = SessionFacts(rawValue: 1 << 31)
     /// CONNECTION_ID(): its client may use the number later.
     package static let readsConnectionID = SessionFacts(rawValue: 1 << 32)
+    /// Its result may list server variables: SHOW VARIABLES, the variable tables of information_schema, an endpoint variable in dynamic SQL.
+    package static let listsVariables = SessionFacts(rawValue: 1 << 33)
+    /// DDL on an unqualified table name that a system table has. It is refused if the current database is `mysql`.
+    package static let mayChangeSystemTable = SessionFacts(rawValue: 1 << 34)
+    /// DDL on a system table of the `mysql` database.
+    package static let changesSystemTable = SessionFacts(rawValue: 1 << 35)
     /// @@last_gtid
     package static let readsLastGTID = SessionFacts(rawValue: 1 << 26)
 }

@@ -42,8 +42,9 @@ package enum SessionVariables {
     package static let engines: Set<String> = ["default_storage_engine", "storage_engine"]
 
     /// For the appliers' sessions: what the master let pass, they let pass; a directory that dynamic SQL in a routine named, they leave out.
+    /// The heap size is a multiple of 1024, because a strict `sql_mode` makes rounding an error.
     package static let forAppliers =
-        "SET SESSION innodb_strict_mode=0, max_heap_table_size=4294967295, sql_mode=CONCAT_WS(0x2c, @@SESSION.sql_mode, 0x4e4f5f4449525f494e5f435245415445)"
+        "SET SESSION innodb_strict_mode=0, max_heap_table_size=4294966272, sql_mode=CONCAT_WS(0x2c, @@SESSION.sql_mode, 0x4e4f5f4449525f494e5f435245415445)"
 
     private static let tolerated: Set<String> = ["innodb_strict_mode", "max_heap_table_size"]
 
@@ -53,7 +54,8 @@ package enum SessionVariables {
         "default_storage_engine": .createWithoutEngine, "storage_engine": .createWithoutEngine, "enforce_storage_engine": tables,
         "innodb_compression_default": tables, "innodb_default_encryption_key_id": tables,
         "innodb_ft_enable_stopword": tables, "innodb_ft_user_stopword_table": tables,
-        "div_precision_increment": .alter, "default_week_format": .alter, "default_regex_flags": .alter,
+        "div_precision_increment": .alter, "default_week_format": .alter, "default_regex_flags": .alter, "block_encryption_mode": .alter,
+        "mhnsw_default_distance": tables, "mhnsw_default_m": tables,
         // What CHARACTER SET utf8 is, and how times become dates.
         "old_mode": tables, "alter_algorithm": .alter, "old_alter_table": .alter, "insert_id": .alter,
         "use_stat_tables": .analyze, "histogram_size": .analyze, "histogram_type": .analyze, "analyze_sample_percentage": .analyze,
@@ -112,7 +114,8 @@ package enum SessionVariables {
         rowid_merge_buff_size slow_query_log sort_buffer_size sql_big_selects sql_buffer_result sql_log_off sql_notes sql_quote_show_create \
         sql_safe_updates sql_select_limit sql_warnings standard_compliant_cte system_versioning_alter_history system_versioning_asof system_versioning_insert_history tcp_nodelay thread_pool_priority tmp_disk_table_size \
         tmp_memory_table_size tmp_table_size transaction_alloc_block_size transaction_isolation transaction_prealloc_size tx_isolation \
-        updatable_views_with_limit wait_timeout warning_count
+        updatable_views_with_limit wait_timeout warning_count \
+        log_slow_always_query_time max_tmp_session_space_usage mhnsw_ef_search new_mode redirect_url
         """)
 
     private static func words(_ text: String) -> Set<String> { Set(text.split { $0 == " " || $0 == "\n" }.map(String.init)) }

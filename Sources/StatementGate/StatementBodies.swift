@@ -36,12 +36,13 @@ extension StatementParser {
         locals.removeLast(locals.count - declaredBefore)
     }
 
-    /// name {BEFORE | AFTER} {INSERT | UPDATE | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES} name] body
+    /// name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES} name] body
     mutating func trigger() throws(Unsorted.Reason) {
         try advance()
         try acceptExistenceClause()
         try qualifiedName()
         guard try accept(anyOf: .before, .after), try accept(anyOf: .insert, .update, .delete) else { throw .unexpectedWord }
+        if try accept(.of) { repeat { _ = try name() } while try accept(",") }
         try expect(.on)
         try qualifiedName()
         try expect(.for)
@@ -83,6 +84,9 @@ extension StatementParser {
     /// A type's name and what can follow it.
     mutating func type() throws(Unsorted.Reason) {
         try qualifiedName()
+        // `TYPE OF t.a`, `ROW TYPE OF t`
+        if try following().keyword == .of { try advance() }
+        if try accept(.of) { try qualifiedName() }
         // `t.a%TYPE`
         if try accept("%") { _ = try name() }
         while true {

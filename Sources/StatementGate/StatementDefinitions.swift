@@ -39,7 +39,7 @@ extension StatementParser {
         switch token.keyword {
         case .table, .sequence: try rest(.tableDefinition, temporary ? .temporaryTable : .implicitlyCommits)
         case .view: try view()
-        case .index, .unique, .fulltext, .spatial, .tablespace, .logfile, .undo: try rest(.tableDefinition, .implicitlyCommits)
+        case .index, .unique, .fulltext, .spatial, .vector, .tablespace, .logfile, .undo: try rest(.tableDefinition, .implicitlyCommits)
         case .database, .schema: try rest(.databaseDefinition, .implicitlyCommits)
         case .user, .role: try accounts()
         case .server: try rest(.serverAdministration, .implicitlyCommits)
@@ -47,7 +47,7 @@ extension StatementParser {
         case .function, .aggregate: try function()
         case .trigger: try trigger()
         case .event: try event()
-        case .package where lexer.mode.oracle: try package()
+        case .package: try package()
         default: throw .unexpectedWord
         }
     }

@@ -43,15 +43,29 @@ extension StatementParser {
         try block()
     }
 
-    /// At PACKAGE: [BODY] name … {IS | AS} … END [name]
+    /// At PACKAGE: [BODY] name … {IS | AS} … END [name]. Outside of Oracle mode (MariaDB 11.4 and later) it has no IS or AS.
     mutating func package() throws(Unsorted.Reason) {
         try advance()
         let isBody = try accept(.body)
         try acceptExistenceClause()
         try qualifiedName()
         try characteristics()
+        guard lexer.mode.oracle else {
+            return try stored { (parser) throws(Unsorted.Reason) in try parser.standardPackageContent(isBody: isBody) }
+        }
         guard try accept(anyOf: .is, .as) else { throw .unexpectedWord }
         try stored { (parser) throws(Unsorted.Reason) in try parser.packageContent(isBody: isBody) }
+    }
+
+    /// Declarations and routines, then the statements that initialize the package.
+    private mutating func standardPackageContent(isBody: Bool) throws(Unsorted.Reason) {
+        while at(.declare) || at(.procedure) || at(.function) {
+            if at(.declare) { try declaration() } else { try packageRoutine(isBody: isBody) }
+            try expect(";")
+        }
+        if isBody { try statements(upTo: .end) }
+        try expect(.end)
+        if token.isName { try qualifiedName() }
     }
 
     private mutating func packageContent(isBody: Bool) throws(Unsorted.Reason) {
@@ -78,11 +92,15 @@ extension StatementParser {
         _ = try name()
         try parameters()
         if isFunction {
-            try expect(.return)
+            try expect(lexer.mode.oracle ? .return : .returns)
             try type()
         }
         try characteristics()
-        if isBody, try accept(anyOf: .is, .as) { try declaredBlock() }
+        if lexer.mode.oracle {
+            if isBody, try accept(anyOf: .is, .as) { try declaredBlock() }
+        } else if isBody, !atEnd {
+            try bodyStatement()
+        }
         locals.removeLast(locals.count - declaredBefore)
     }
 }

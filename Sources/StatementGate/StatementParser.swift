@@ -97,6 +97,7 @@ struct StatementParser {
         case .word, .quotedName, .userVariable:
             for byte in lexer.text[token.range] { shape = (shape ^ UInt64(byte)) &* Self.shapePrime }
             if token.range.count == Self.grantTable.count { noteGrantTable() }
+            if token.range.count == 16 || token.range.count == 17 { noteVariableTable() }
             // Where one name ends and the next begins.
             shape = (shape ^ 2) &* Self.shapePrime
         }
@@ -108,6 +109,14 @@ struct StatementParser {
 
     private mutating func noteGrantTable() {
         if lexer.text[token.range].lazy.map(lowercased).elementsEqual(Self.grantTable) { namesNodesOwn = true }
+    }
+
+    /// Their names have 16 or 17 bytes.
+    private static let variableTables = ["global_variables", "session_variables", "system_variables"].map { Array($0.utf8) }
+
+    private mutating func noteVariableTable() {
+        let name = lexer.text[token.range].lazy.map(lowercased)
+        if Self.variableTables.contains(where: { name.elementsEqual($0) }) { result.facts.formUnion(.listsVariables) }
     }
 
     /// Where ids and epochs are kept.

@@ -9,6 +9,7 @@ extension StatementParser {
             try ahead.advance()
         }
         if tokens.pieces.contains(where: { $0.content.elementsEqual(Self.positions.utf8) }) { found(.breaksReplication) }
+        result.facts.formUnion(SystemTables.facts(of: keyword, tokens, in: result.database))
         switch keyword {
         case .create: noteCreate(tokens)
         case .alter: noteAlter(tokens)

@@ -148,7 +148,21 @@ extension StatementParser {
 
     /// After `@@`
     private mutating func noteSystemVariable() throws(Unsorted.Reason) {
+        let start = token.range.lowerBound - (token.kind == .quotedName ? 1 : 0) - "@@".utf8.count
+        var last = self
+        while try last.following().isPunctuation(".") {
+            try last.advance()
+            try last.advance()
+        }
         let name = try variableName()
+        if let endpoint = name.last.flatMap(EndpointVariables.Name.init), name.count == 1 || name.count == 2 && name[0] == "global" {
+            let end = last.token.range.upperBound + (last.token.kind == .word ? 0 : 1)
+            if depth == 0 {
+                result.endpointReferences.append(EndpointVariables.Reference(name: endpoint, range: start..<end))
+            } else {
+                result.facts.formUnion(.listsVariables)
+            }
+        }
         switch name.last {
         case "warning_count", "error_count": result.facts.formUnion(.readsDiagnostics)
         case "last_insert_id", "identity": result.facts.formUnion(.readsLastInsertID)

@@ -149,7 +149,9 @@ extension StatementParser {
         let literal = try literalValue(endingAt: keyword)
         if let variable = name.last { noteSetting(variable, literal, global: global, isForStatement: keyword != nil) }
         try scanToComma(or: keyword)
-        if name.contains(where: SystemVariable.isNodeOwned), global || !TrackingSettings.isOwn(name.last, literal) {
+        if name.count == 1, SystemVariable.accessModes.contains(name[0]), !global, keyword == nil, !isInBody {
+            if literal == "default" || !SystemVariable.isOn(literal) { result.facts.formUnion(.opensForWriting) }
+        } else if name.contains(where: SystemVariable.isNodeOwned), global || !TrackingSettings.isOwn(name.last, literal) {
             found(.breaksReplication)
         }
         guard let variable = name.last else { return }

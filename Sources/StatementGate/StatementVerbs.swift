@@ -57,6 +57,8 @@ extension StatementParser {
     private mutating func show() throws(Unsorted.Reason) {
         try advance()
         if try accept(.count) { try scanParentheses() }
+        _ = try accept(anyOf: .global, .session, .local)
+        if at(.variables) { result.facts.formUnion(.listsVariables) }
         try rest(.read, at(.warnings) || at(.errors) ? .readsDiagnostics : [])
     }
 

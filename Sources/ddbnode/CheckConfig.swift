@@ -1,5 +1,6 @@
 import ArgumentParser
 import NodeConfig
+import NodeRuntime
 
 /// `ddbnode check-config FILE`: says what is wrong with a file, or what it comes to.
 struct CheckConfig: ParsableCommand {
@@ -7,7 +8,7 @@ struct CheckConfig: ParsableCommand {
         commandName: "check-config",
         abstract: "Check a configuration file and show the settings it comes to.",
         discussion: """
-            Starts nothing. Problems go to standard error, all at once, with exit code 2. Flags count as they would for the node itself: \
+            Starts no server; the installed mariadbd parses database.options. Problems go to standard error, all at once, with exit code 2. Flags count as they would for the node itself: \
             a file without a role is checked for a slave with --role slave --master host:port.
             """)
 
@@ -18,6 +19,13 @@ struct CheckConfig: ParsableCommand {
 
     func run() throws {
         let settings = try loadSettings(file: file, flags: node.flags)
+        switch DatabaseOptionCheck(settings.database) {
+        case .accepted: break
+        case .unchecked(let reason): printError("warning: database.options were not checked: \(reason)")
+        case .rejected(let errors):
+            for error in errors { printError("\(file): database.options: \(error); `mariadbd --verbose --help` lists the options and their values") }
+            throw ExitStatus.misuse
+        }
         for warning in settings.warnings { printError("warning: \(warning)") }
         print("\(file): ok\n\n\(settings.summary)")
     }

@@ -14,7 +14,7 @@ struct MechanismTests {
             String($0.dropFirst(2).prefix { $0 != "=" }.map { $0 == "-" ? "_" : $0 })
         }
         #expect(names.count > 30)
-        #expect(names.filter { !OwnedOptions.owns($0) } == [])
+        #expect(names.filter { OptionRules.refusal(of: DatabaseOption(name: $0, value: "1")) == nil } == [])
     }
 
     private final class Spawned: Sendable {

@@ -22,17 +22,20 @@ enum NodeAccounts {
         "PROCESS, SHOW DATABASES, BINLOG MONITOR, SLAVE MONITOR, REPLICATION SLAVE ON *.*",
         """
         SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, CREATE TEMPORARY TABLES, LOCK TABLES, EXECUTE, CREATE VIEW, SHOW VIEW, \
-        CREATE ROUTINE, ALTER ROUTINE, EVENT, TRIGGER, DELETE HISTORY ON `%`.*
+        CREATE ROUTINE, ALTER ROUTINE, EVENT, TRIGGER, DELETE HISTORY\(showCreateRoutine) ON `%`.*
         """,
         "SELECT, SHOW VIEW, EXECUTE ON mysql.*", "SELECT ON ddbnode.*",
     ]
+
+    /// From MariaDB 11.3 on, `GRANT ALL` on a database includes this privilege.
+    private static let showCreateRoutine = " /*M!110301 , SHOW CREATE ROUTINE */"
 
     /// Statements about accounts: what clients may hand on.
     private static let granted = [
         """
         SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, \
         EXECUTE, CREATE VIEW, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, CREATE USER, EVENT, TRIGGER, DELETE HISTORY, BINLOG MONITOR, SLAVE MONITOR, \
-        SET USER, CONNECTION ADMIN, GRANT OPTION ON *.*
+        SET USER, CONNECTION ADMIN, GRANT OPTION\(showCreateRoutine) ON *.*
         """
     ]
 }

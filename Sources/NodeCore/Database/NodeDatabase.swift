@@ -91,9 +91,10 @@ import TLS
         tls = try? DatabaseTLS(isBelieved: settings.database.mode == .private)
         switch settings.database.mode {
         case .private:
-            administratorAccount = DatabaseAccount(user: "ddbnode_admin", password: try Digests.randomHex(16))
-            clientAccount = DatabaseAccount(user: "ddbnode_client", password: try Digests.randomHex(16))
-            grantingAccount = DatabaseAccount(user: "ddbnode_accounts", password: try Digests.randomHex(16))
+            // The prefix satisfies password validation plugins, which an adopted database may have installed.
+            administratorAccount = DatabaseAccount(user: "ddbnode_admin", password: "DDb-0_" + (try Digests.randomHex(16)))
+            clientAccount = DatabaseAccount(user: "ddbnode_client", password: "DDb-0_" + (try Digests.randomHex(16)))
+            grantingAccount = DatabaseAccount(user: "ddbnode_accounts", password: "DDb-0_" + (try Digests.randomHex(16)))
         case .external:
             let password = settings.database.password.map { String(decoding: $0.bytes, as: UTF8.self) } ?? ""
             administratorAccount = DatabaseAccount(user: settings.database.user ?? "", password: password)
@@ -179,12 +180,20 @@ import TLS
 
     // MARK: Targets
 
+    /// The node's own statements must not depend on the session defaults that an operator chose for applications.
+    private static let administratorSetup = """
+        SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SESSION sql_mode='', max_statement_time=0, autocommit=1, wait_timeout=\(waitTimeoutS), \
+        completion_type=NO_CHAIN, sql_select_limit=\(UInt64.max), max_join_size=\(UInt64.max), sql_big_selects=1, sql_safe_updates=0, \
+        group_concat_max_len=\(1 << 28), max_session_mem_used=\(Int64.max), idle_transaction_timeout=0, idle_readonly_transaction_timeout=0, \
+        idle_write_transaction_timeout=0, enforce_storage_engine=NULL, query_cache_type=OFF
+        """
+
     /// The node's own connections.
     package var administrator: DatabaseTarget? {
         endpoint.map {
             DatabaseTarget(
                 endpoint: $0, account: administratorAccount,
-                setup: ["SET SESSION sql_mode='', max_statement_time=0, autocommit=1, wait_timeout=\(Self.waitTimeoutS)"])
+                setup: [Self.administratorSetup])
         }
     }
 

@@ -96,9 +96,9 @@ final class ForwardedSession: ForwardedConnectionOwner {
     func ran(_ sql: [UInt8], _ what: Classification) {
         prepared.applied(what)
         hasWrittenOpenly = hold.contains(.transaction) && (hasWrittenOpenly || what.mayChangeData)
-        if case .setAutocommit(let isOn)? = what.transaction {
+        if case .setAutocommit? = what.transaction {
             let isAlone = what.setsAutocommitAlone(in: sql)
-            isAutocommitOff = !isOn && isAlone
+            isAutocommitOff = hold.contains(.autocommitOff) && isAlone
             progress.isAutocommitOff = isAutocommitOff
             if isAlone { return }
         }

@@ -30,7 +30,7 @@ extension LocalSession {
                 }
                 let read = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
                 if case .refuse(let refusal) = decide(
-                    read, role: .master, options: service.gateOptions(of: account), session: shape, master: service.masterWords)
+                    read, role: .master, options: service.gateOptions(of: account, in: database), session: shape, master: service.masterWords)
                 {
                     let code = ProtocolErrorCode(rawValue: refusal.code.rawValue) ?? .unknownStatement
                     return refuse(connection, statement, ReplyError(code, refusal.message))

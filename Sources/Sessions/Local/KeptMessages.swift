@@ -2,11 +2,11 @@ import MariaDBConnector
 import NodeCore
 import StatementGate
 
-/// A driver's session keeps the connection where its last statement left warnings or an error, as long as nobody needs it: the client may ask for them next.
+/// A session keeps the connection where its last statement left warnings or an error, as long as nobody needs it: the client may ask for them next.
 extension LocalSession {
     /// Gives a connection back that the session needs no more, unless it has messages.
     func giveBackUnlessAsked(_ connection: MariaDBConnection) {
-        if keepsConnection, leftMessages { withMessages = connection } else { service.pool.release(connection) }
+        if leftMessages { withMessages = connection } else { service.pool.release(connection) }
     }
 
     /// Its counts may be wanted, as ROW_COUNT(); of writes that is rare, and no reason to have others wait.

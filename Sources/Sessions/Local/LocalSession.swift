@@ -86,9 +86,8 @@ package final class LocalSession {
     /// How the session's SQL is to be read.
     var mode: LexicalMode { pinned.map { reading.mode(on: $0, else: usualMode) } ?? along?.mode ?? usualMode }
     private var usualMode: LexicalMode {
-        guard let charset = options.charset else { return service.lexicalMode }
-        var mode = service.lexicalMode
-        mode.charset = Charsets.reading(charset)
+        var mode = options.sqlMode.map { LexicalMode(sqlMode: $0) } ?? service.lexicalMode
+        if let charset = options.charset { mode.charset = Charsets.reading(charset) }
         return mode
     }
     private var reading = ConnectionReading()
@@ -115,11 +114,7 @@ package final class LocalSession {
         if begins(by: statement) { return }
         if statement.what.facts.contains(.readsDiagnostics) {
             asksAfterwards = true
-            if let lastShared {
-                if keepsConnection { return repeatShared(lastShared, then: statement) }
-                service.kinds.unfit(lastShared.what.shape)
-                return refuse(statement, .diagnosticsGone)
-            }
+            if let lastShared { return repeatShared(lastShared, then: statement) }
         }
         if mayShare(statement) { return share(statement) }
         lastShared = nil
@@ -351,7 +346,7 @@ package final class LocalSession {
             pinned = nil
             connection.closeCursors()
             recent = connection.connectionID
-            connection.isReserved = keepsConnection
+            connection.isReserved = keepsConnection || asksAfterwards
             giveBackUnlessAsked(connection)
         } else {
             pinned = connection

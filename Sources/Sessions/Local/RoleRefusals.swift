@@ -52,9 +52,11 @@ extension ReplyError {
 
 extension ClientService {
     /// - Parameter account: whose statements they are; nil: those of the account that clients share.
-    func gateOptions(of account: DatabaseAccount?) -> GateOptions {
-        GateOptions(
+    func gateOptions(of account: DatabaseAccount?, in database: [UInt8]?) -> GateOptions {
+        var options = GateOptions(
             multiStatements: settings.session.multiStatements, files: settings.session.files && role == .master,
             sharesAccount: account == nil, values: defaults.values)
+        options.isInSystemDatabase = database == SystemTables.database
+        return options
     }
 }

@@ -13,9 +13,7 @@ extension LocalSession {
             service.pool.wasLately(in: name, login)
         else { return false }
         database = name
-        var end = ResultEnd()
-        end.status = .autocommit
-        replies.ended(end)
+        replies.ended(ResultEnd())
         statement.done(true)
         return true
     }

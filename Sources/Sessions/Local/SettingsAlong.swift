@@ -10,6 +10,8 @@ struct SettingsAlong {
     /// How its texts are read with them, and what they mean for definitions: as it was, until they are set.
     let mode: LexicalMode
     let shape: SessionShape
+
+    var switchesAutocommitOff: Bool { statements.contains(LostState.autocommitOff) }
 }
 
 extension LocalSession {
@@ -24,6 +26,13 @@ extension LocalSession {
             _ = takeLost()
         }
         self.along = settings.isEmpty ? nil : along
+    }
+
+    /// The session's next statement runs with autocommit off. `settings` are those that it has made so far.
+    func switchAutocommitOff(after settings: [[UInt8]]) {
+        guard let pinned else { return leave(with: settings + [LostState.autocommitOff]) }
+        pinned.query(LostState.autocommitOff) { _ in }
+        hold.insert(.autocommitOff)
     }
 
     /// The server has ended the connection while the session was idle, by `wait_timeout` for one: settings alone can be made again.

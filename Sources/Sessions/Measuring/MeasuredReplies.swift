@@ -11,12 +11,15 @@ final class MeasuredReplies: ReplySink {
     var run = StatementRun()
     /// Reads that run together with it.
     var following: [MeasuredStatement] = []
+    /// Set while the statement at hand lists server variables.
+    var endpoints: EndpointFilter?
 
     init(_ client: any ReplySink) { self.client = client }
 
     func row(_ row: borrowing ResultRow) {
         run.rows &+= 1
-        client.row(row)
+        guard let filtered = endpoints?.filtered(row.payload) else { return client.row(row) }
+        filtered.withUnsafeBytes { client.row(ResultRow(payload: $0)) }
     }
 
     func piece(_ piece: PayloadPiece) {
@@ -36,7 +39,10 @@ final class MeasuredReplies: ReplySink {
         client.failed(error)
     }
 
-    func columns(_ columns: [ColumnDefinition]) { client.columns(columns) }
+    func columns(_ columns: [ColumnDefinition]) {
+        endpoints?.columns = columns
+        client.columns(columns)
+    }
     func prepared(_ statement: PreparedStatement) { client.prepared(statement) }
     func wantsFile(_ name: [UInt8]) { client.wantsFile(name) }
     func progress(_ report: [UInt8]) { client.progress(report) }

@@ -136,7 +136,7 @@ import Telemetry
         let old = defaults
         findDefaults { [self] error in
             if error == nil { defaults = old.renewed(by: defaults) }
-            done(defaults.sqlMode != old.sqlMode)
+            done(defaults != old)
         }
     }
 

@@ -14,9 +14,7 @@ import NodeLogging
     private static let expiryEveryMs = 60_000
     private static let dayMs: UInt64 = 86_400_000
     /// Small steps between clients' transactions, none of which may wait for long.
-    private static let setup = [
-        "SET SESSION sql_mode='', autocommit=1, tx_isolation='READ-COMMITTED', innodb_lock_wait_timeout=1, max_statement_time=0"
-    ]
+    private static let setup = ["SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET SESSION innodb_lock_wait_timeout=1"]
 
     private let context: NodeContext
     private let outcomes: Outcomes
@@ -43,6 +41,10 @@ import NodeLogging
             case .success(let found):
                 outcomes.time = RunningTime(after: found["latest"].flatMap { UInt64($0) }, wallMs: WallClock.milliseconds(), nowMs: EventLoop.nowMs())
                 done(nil)
+            // The account of an external database may lack the privileges to create the table. `health` reports that.
+            case .failure(let error) where OutcomeTable.missing.contains(error.number):
+                outcomes.time = RunningTime(after: nil, wallMs: WallClock.milliseconds(), nowMs: EventLoop.nowMs())
+                done(nil)
             case .failure(let error): done("the age of transactions' ids can't be read: \(error)")
             }
         }
@@ -52,7 +54,7 @@ import NodeLogging
     package func serve() {
         end()
         guard var target = context.administrator else { return }
-        target.setup = Self.setup
+        target.setup += Self.setup
         connection.use(target)
         tickLater()
     }

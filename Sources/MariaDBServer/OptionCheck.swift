@@ -1,0 +1,33 @@
+import Glibc
+
+/// Lets mariadbd itself parse the operator's options, without starting a server.
+package enum OptionCheck {
+    private static let timeoutMs: UInt64 = 20_000
+
+    /// The errors that mariadbd reports: unknown options and invalid values. The call blocks.
+    ///
+    /// - Parameter program: the configured mariadbd; nil searches the usual places.
+    /// - Throws: if mariadbd is missing or cannot be run.
+    package static func errors(in settings: [ServerSetting], program: String?) throws(ServerProblem) -> [String] {
+        let program = try ProgramSearch.server(named: program)
+        let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+        var template = Array("\(parent)/ddbnode-check-XXXXXX".utf8CString)
+        guard let directory = mkdtemp(&template).map({ String(cString: $0) }) else {
+            throw .system(trying: "create a directory in", path: parent, code: errno)
+        }
+        defer { try? System.removeTree(directory) }
+        let log = try ServerLog(path: directory + "/log")
+        let help = PipeEnd(try System.call("open", "/dev/null") { open("/dev/null", O_WRONLY | O_CLOEXEC) })
+        let arguments = ["--no-defaults"] + settings.flatMap(\.arguments) + ["--datadir=\(directory)", "--verbose", "--help"]
+        let child = try ChildProcess(program, arguments, in: directory, output: help.descriptor, log: log)
+        help.close()
+        guard child.wait(stop: nil, untilMs: System.monotonicMs() + timeoutMs) == .exit else {
+            child.end(graceMs: 0)
+            throw .system(trying: "wait for", path: program, code: ETIMEDOUT)
+        }
+        let end = child.reap()
+        guard end != ChildProcess.success else { return [] }
+        let errors = log.lastLinesAsWritten().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
+        return errors.isEmpty ? ["mariadbd \(end)"] : errors
+    }
+}

@@ -1,0 +1,24 @@
+import MariaDBServer
+package import NodeConfig
+
+/// What the installed mariadbd says about `database.options`.
+package enum DatabaseOptionCheck {
+    case accepted
+    case rejected([String])
+    /// mariadbd could not be run, for the given reason.
+    case unchecked(String)
+
+    /// Runs mariadbd and blocks until it ends.
+    package init(_ settings: DatabaseSettings) {
+        guard !settings.options.isEmpty else {
+            self = .accepted
+            return
+        }
+        do throws(ServerProblem) {
+            let errors = try OptionCheck.errors(in: settings.options.map { ServerSetting(name: $0.name, value: $0.value) }, program: settings.program)
+            self = errors.isEmpty ? .accepted : .rejected(errors)
+        } catch {
+            self = .unchecked(error.description)
+        }
+    }
+}

@@ -1,0 +1,39 @@
+import MariaDBConnector
+import MySQLProtocol
+import StatementGate
+
+/// Replaces the database's endpoints by the node's in a result that lists server variables.
+struct EndpointFilter {
+    private static let valueColumns: Set<String> = ["value", "variable_value", "global_value"]
+    /// MYSQL_TYPE_VARCHAR and the BLOB and string types: a binary row encodes their values as a text row does.
+    private static let stringTypes: Set<UInt8> = [15, 249, 250, 251, 252, 253, 254]
+
+    private let endpoints: EndpointVariables
+    private let databaseSocket: [UInt8]?
+    private let isBinary: Bool
+    var columns: [ColumnDefinition] = []
+
+    init(_ service: ClientService, isBinary: Bool) {
+        (endpoints, self.isBinary) = (service.node.endpoints, isBinary)
+        databaseSocket = if case .socket(let path)? = service.database?.target?.endpoint { Array(path.utf8) } else { nil }
+    }
+
+    /// The row's new payload; nil if it stays as it is.
+    func filtered(_ payload: UnsafeRawBufferPointer) -> [UInt8]? {
+        // A binary row has a header byte and a bitmap of NULLs, whose first two bits are unused. It omits the NULL values.
+        let headerBytes = isBinary ? 1 + (columns.count + 9) / 8 : 0
+        guard payload.count > headerBytes, !isBinary || columns.allSatisfy({ Self.stringTypes.contains($0.type) }) else { return nil }
+        let present = columns.indices.filter { !isBinary || payload[1 + ($0 + 2) / 8] & 1 << (($0 + 2) % 8) == 0 }
+        var fields: [[UInt8]?] = []
+        RowFields.forEach(UnsafeRawBufferPointer(rebasing: payload[headerBytes...])) { fields.append($0.map { Array($0) }) }
+        guard fields.count == present.count else { return nil }
+        let variable = fields.lazy.compactMap { $0.flatMap { EndpointVariables.Name(rawValue: Self.lowercased($0)) } }.first
+        let replaced = zip(present, fields).map { column, field -> [UInt8]? in
+            if let variable, Self.valueColumns.contains(Self.lowercased(columns[column].name)) { return Array(endpoints.text(variable).utf8) }
+            return field != nil && field == databaseSocket ? Array(endpoints.socket.utf8) : field
+        }
+        return replaced == fields ? nil : Array(payload[..<headerBytes]) + RowFields.payload(of: replaced)
+    }
+
+    private static func lowercased(_ bytes: some Collection<UInt8>) -> String { String(decoding: bytes.prefix(64), as: UTF8.self).lowercased() }
+}

@@ -1,0 +1,60 @@
+/// The values of the server variables that tell a client where to connect.
+///
+/// Some drivers read `@@socket` and reconnect there. Clients must therefore see the node's endpoints, never the database's.
+package struct EndpointVariables: Sendable, Equatable {
+    package enum Name: String, Sendable, CaseIterable {
+        case socket, port
+        case bindAddress = "bind_address"
+        case skipNetworking = "skip_networking"
+        case extraPort = "extra_port"
+        case reportHost = "report_host"
+        case reportPort = "report_port"
+    }
+
+    /// One `@@name` in a statement's text.
+    struct Reference: Sendable, Hashable {
+        let name: Name
+        let range: Range<Int>
+    }
+
+    /// The node's Unix socket for drivers. It is empty if there is none, because drivers do not expect NULL.
+    package var socket: String
+    package var host: String
+    /// 0 if the node has no TCP port for drivers.
+    package var port: UInt16
+
+    package init(socket: String = "", host: String = "", port: UInt16 = 0) { (self.socket, self.host, self.port) = (socket, host, port) }
+
+    /// The value as SHOW VARIABLES prints it.
+    package func text(_ name: Name) -> String {
+        switch name {
+        case .socket: socket
+        case .bindAddress, .reportHost: host
+        case .port, .reportPort: "\(port)"
+        case .extraPort: "0"
+        case .skipNetworking: port == 0 ? "ON" : "OFF"
+        }
+    }
+
+    /// The statement with its references replaced by constants; nil if it has none. NAME_CONST keeps the name of the result column.
+    package func substituted(in sql: [UInt8], _ what: Classification) -> [UInt8]? {
+        // DDL is replicated as text, so it must not contain one node's values.
+        guard !what.endpointReferences.isEmpty, !what.classes.contains(.tableDefinition) else { return nil }
+        var result = sql
+        for reference in Set(what.endpointReferences).sorted(by: { $0.range.lowerBound > $1.range.lowerBound }) {
+            let written = sql[reference.range]
+            let isPlain = written.allSatisfy { isWordByte($0) || $0 == UInt8(ascii: "@") || $0 == UInt8(ascii: ".") }
+            let column = isPlain ? String(decoding: written, as: UTF8.self) : "@@\(reference.name.rawValue)"
+            result.replaceSubrange(reference.range, with: " NAME_CONST('\(column)',\(literal(reference.name)))".utf8)
+        }
+        return result
+    }
+
+    private func literal(_ name: Name) -> String {
+        switch name {
+        case .socket, .bindAddress, .reportHost: "_utf8mb4 x'\(text(name).utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
+        case .port, .reportPort, .extraPort: text(name)
+        case .skipNetworking: port == 0 ? "1" : "0"
+        }
+    }
+}
