@@ -161,15 +161,16 @@ let package = Package(
                 "SystemIO", "ClusterModel", "LineProtocol", "MySQLProtocol", "HTTPProtocol", "Telemetry", "NodeConfig", "EventLoop", "TLS",
                 "MariaDBConnector", "Sessions", "Observing",
             ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")], swiftSettings: settings),
-        target(
-            "NodeRuntime",
-            [
+        .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/BuildCommit"),
+        .target(
+            name: "NodeRuntime",
+            dependencies: [
                 "SystemIO", "Telemetry", "Observing", "HTTPFrontEnd",
                 "ClusterModel", "LineProtocol", "StatementGate", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig",
                 "EventLoop", "Verification", "NodeStorage", "NodeLogging", "NodeCore", "Peering", "Verifying", "Snapshots", "Following", "Leading",
                 "Sessions", "TextFrontEnd", "MySQLFrontEnd",
                 "Digests", "MariaDBConnector", "MariaDBServer", "CSystem", log,
-            ]),
+            ], swiftSettings: settings, plugins: ["BuildCommit"]),
         target("Console", ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CEdit", "CSystem"]),
         .executableTarget(
             name: "ddbnode",

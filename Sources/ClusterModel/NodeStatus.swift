@@ -13,6 +13,15 @@ package struct NodeStatus: Hashable, Sendable {
     /// Since it was last heard, 0 for the node that tells; nil where it was not heard since the master started.
     package var lastSeenMs: Int?
 
+    /// With a slave further behind not all is well; the example's alert fires from there, too.
+    package static let lagMsMax = 10_000
+
+    /// A sentence if the node is not in a working state, or far behind.
+    package var problem: String? {
+        guard ["serving", "streaming", "catching-up", "voting"].contains(state) else { return "Node \(id) at \(address) is \(state)." }
+        return lagMs.flatMap { $0 > Self.lagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }
+    }
+
     package init(id: NodeID, role: NodeKind, address: String, state: String, received: Position, applied: Position, lagMs: Int?, lastSeenMs: Int?) {
         self.id = id
         self.role = role

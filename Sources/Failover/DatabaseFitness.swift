@@ -44,3 +44,14 @@ package struct DatabaseFitness: Sendable {
         return .full(freeBytes: freeBytes)
     }
 }
+
+/// The space on the disk that a database writes to.
+package struct DiskSpace: Equatable, Sendable {
+    package let freeBytes: UInt64
+    package let sizeBytes: UInt64
+
+    package init(freeBytes: UInt64, sizeBytes: UInt64) { (self.freeBytes, self.sizeBytes) = (freeBytes, sizeBytes) }
+
+    /// Whether an operator should be warned. Without a configured minimum it is a tenth of the disk, and at most 10 GiB.
+    package func isLow(freeBytesMin: Int?) -> Bool { freeBytes < freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30) }
+}

@@ -19,7 +19,9 @@ package struct LogHistory: Hashable, Sendable {
 
     package private(set) var runs: [Run] = []
     /// Whether it reaches back to the first transaction of all.
-    package let isComplete: Bool
+    package private(set) var isComplete: Bool
+    /// Sessions of an external master that log under different server ids can begin a new run with every transaction.
+    static let runsMax = 4096
 
     /// Nothing known; of a log that is empty, if complete.
     package init(isComplete: Bool) { self.isComplete = isComplete }
@@ -68,6 +70,10 @@ package struct LogHistory: Hashable, Sendable {
             runs[runs.count - 1].last = gtid.sequence
         } else {
             runs.append(Run(server: gtid.server, last: gtid.sequence))
+        }
+        if runs.count > Self.runsMax {
+            runs.removeFirst(Self.runsMax / 2)
+            isComplete = false
         }
     }
 

@@ -15,6 +15,9 @@ package import Snapshots
     var masterAddress: NodeAddress? { get }
     /// As messages tell it: `host:port`, or `-`.
     var masterWords: String { get }
+    /// This node's own problems, for the master's `health`; nil if it has none.
+    var ownProblem: String? { get }
+
     /// The list of members that came over the leader's link.
     func install(members text: String, isOfMaster: Bool)
     /// This node's log ends where the leader's and its own part.
@@ -36,6 +39,8 @@ extension FollowingHost {
         ReplyError(.notMaster, "this node is a witness and holds no data; the master is at \(masterWords)")
     }
 
+    var profile: NodeProfile { NodeProfile(layout: context.layout, problem: ownProblem) }
+
     /// A slave was sent to the wrong node.
     func refuseLink(_ channel: Channel, of role: String) {
         let known = masterAddress.map { "its master is at \($0)" } ?? "it knows no master now"
@@ -44,6 +49,15 @@ extension FollowingHost {
         let frame = Frame.refused(refusal)
         channel.write { frame.encode(into: &$0) }
         channel.closeWhenSent()
+    }
+}
+
+extension FollowingRole {
+    /// Why the cluster is not well, according to the master; nil if it is.
+    package var clusterProblem: String? {
+        guard link.hearsMaster, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
+        // A master of protocol version 1 reports nothing but the members' states.
+        return link.masterProfile?.problem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.problem).first
     }
 }
 

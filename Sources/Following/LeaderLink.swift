@@ -83,6 +83,9 @@ import SystemIO
     /// A leader let this node in.
     package var isJoined: Bool { leader != nil }
     var isConnected: Bool { link != nil }
+    package var masterProfile: NodeProfile? { link?.masterProfile }
+    /// The master refused this node for its server settings, and has not admitted it since.
+    private(set) var isIncompatible = false
     package var isReceiving: Bool { link?.isReceiving ?? false }
 
     // MARK: Dialling
@@ -135,8 +138,7 @@ import SystemIO
     private func connected(_ descriptor: Int32, at address: NodeAddress) throws {
         link = SlaveLink(
             context.linkIdentity(to: address.description), hello: try context.hello(), members: context.membership.uuids, checksum: Digests.crc32,
-            timeoutMs: context.settings.replication.peerTimeoutMs,
-            nowMs: EventLoop.nowMs())
+            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: host.profile)
         frames = FrameReader()
         (isHeldBack, taken) = (false, 0)
         // Heartbeats of an earlier leader, heard over the link of a snapshot, are not this one's.
@@ -273,7 +275,8 @@ import SystemIO
             lost(refusal.words)
             if let master = NodeAddress(refusal.master), master != address, master.description != context.address { follow(master) }
         case .silent, .shuttingDown, .notYet, .laterEpoch: lost(refusal.words)
-        case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed:
+        case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible:
+            if refusal.reason == .incompatible { isIncompatible = true }
             // What comes again and again is not tried ten times a second.
             if lastRefusal == refusal.words {
                 retryMs = Self.retryLastMs
@@ -311,7 +314,7 @@ import SystemIO
     private func admitted(_ master: NodeID, _ epoch: Epoch) {
         // Another may have begun while the database took its number.
         guard epoch >= host.elections.epoch else { return lost("epoch \(host.elections.epoch) has begun") }
-        (leader, self.epoch) = (master, epoch)
+        (leader, self.epoch, isIncompatible) = (master, epoch, false)
         host.isMemberAgain()
         let current = channel
         heardLeader()
@@ -358,6 +361,7 @@ import SystemIO
     /// Called from time to time.
     package func tick() {
         perform(link?.ticked(nowMs: EventLoop.nowMs()) ?? [])
+        if channel?.isFull == false { perform(link?.profileChanged(to: host.profile) ?? []) }
     }
 
     package func drained() { tell() }

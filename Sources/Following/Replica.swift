@@ -157,6 +157,20 @@ import SystemIO
 
     /// Makes journal and database fit, then has the database apply.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
+        guard positions.hasOwnTail, context.settings.database.mode == .private else { return repairBinlog(positions, done) }
+        OwnTail.isForeignWrite(context.control) { [weak self] result in
+            switch result {
+            case .failure(let error): done("the database's binlog could not be read: \(error)")
+            case .success(false): self?.repairBinlog(positions, done)
+            case .success(true):
+                let why = "somebody wrote to this slave's database past its node"
+                self?.diverged?(why)
+                done(why)
+            }
+        }
+    }
+
+    private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         // Without syncing each commit, the machine's end may have taken rows that the binlog still names.
         let isDoubtful = context.directory.machineRestarted && positions.slave < positions.binlog && context.directory.state.unsettled == nil
         guard isDoubtful || positions.hasOwnTail else { return join(positions, done) }

@@ -19,7 +19,7 @@ extension SlaveRole: SnapshotJoiner {
 
     package var isTakingSnapshot: Bool { snapshot.isUnderWay }
     /// As master it could only pass the log on.
-    package var cannotServe: Bool { replica.cause != nil || isTakingSnapshot || context.probe.trouble != nil }
+    package var cannotServe: Bool { replica.cause != nil || isTakingSnapshot || context.probe.trouble != nil || link.isIncompatible }
     func suspendLink() { master.suspend() }
     func resumeLink() { master.resume() }
 

@@ -1,5 +1,6 @@
 import EventLoop
 import HTTPProtocol
+import NodeConfig
 import Observing
 import Sessions
 import TLS
@@ -72,7 +73,9 @@ struct HTTPExchange {
         if lag == nil, request.query["lag"] != nil { return refuse(.badRequest, "lag is a size or a time, such as 1048576, 16MB, 500ms or 5s") }
         if request.path == "/", request.headers["accept"]?.contains("text/html") ?? false { return connection.answer(page(.ok)) }
         tell({ $0.report }) { node in
-            let status: HTTPStatus = probe.passes(node, lag: lag) ? .ok : .unavailable
+            let hasTags = probe.matches(tags: service.settings.http.tags, query: request.query)
+            let status: HTTPStatus =
+                hasTags && probe.passes(node, lag: lag, replicationState: request.query["replication_state"]) ? .ok : .unavailable
             return request.path == "/" ? page(status) : HTTPResponse(status, node.document)
         }
     }

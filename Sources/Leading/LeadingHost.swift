@@ -18,6 +18,10 @@ package import SystemIO
     var transactionIDs: any TransactionIDKeeper { get }
     /// Why clients' statements can't run now; nil when they can.
     var notReady: ReplyError? { get }
+    /// Why the cluster is not well, as `health` says it; nil if it is.
+    var clusterProblem: String? { get }
+    /// This node's own problems, whatever its role; nil if it has none.
+    var ownProblem: String? { get }
     /// For who could not write.
     var readsWords: String { get }
     /// Of the database: it stands in what it writes.

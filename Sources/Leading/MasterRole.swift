@@ -273,6 +273,8 @@ import SystemIO
         }
         countReachable()
         inSync.review()
+        let profile = NodeProfile(layout: context.layout, problem: host.clusterProblem, clusterVersion: clusterVersion)
+        for slave in slaves { slave.tell(profile) }
         sendHeartbeats()
         lookAfterAbsent()
         host.snapshots.tick()

@@ -2,13 +2,11 @@ package import ClusterModel
 import EventLoop
 import Failover
 import NodeCore
-import Replication
+package import Replication
 import Snapshots
 
 /// What a master tells of itself and its nodes.
 extension MasterRole {
-    /// With a slave further behind not all is well; the example's alert fires from there, too.
-    private static let lagMsMax = 10_000
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
@@ -22,6 +20,12 @@ extension MasterRole {
                 applied: .start, lagMs: nil, lastSeenMs: lastHeardMs[$0.id].map { now - $0 })
         }
         return ([own] + connected + away).sorted { $0.id < $1.id }
+    }
+
+    /// The newest protocol version that every member is known to speak. A member that is not connected may run any release.
+    package var clusterVersion: ProtocolVersion {
+        let versions = membershipDriver.others.map { member in slaves.first { $0.member?.id == member.id }?.version ?? .oldest }
+        return (versions + [.newest]).min() ?? .oldest
     }
 
     package func statusRows() -> [[String?]] {
@@ -64,9 +68,16 @@ extension MasterRole {
             guard ["streaming", "catching-up"].contains(slave.state) else {
                 return "\(who) is \(slave.state)" + applyTroubleWords(slave.id) + remedyWords(slave.id)
             }
-            return slave.lagMs.flatMap { $0 > Self.lagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
+            return slave.lagMs.flatMap { $0 > NodeStatus.lagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
         }
-        if list.isEmpty { return "All is well: \(all.count) slave\(all.count == 1 ? " follows" : "s follow") this master." }
-        return "This master serves, but \(list.joined(separator: "; "))."
+        guard list.isEmpty else { return "This master serves, but \(list.joined(separator: "; "))." }
+        // A problem that all nodes have, such as paused failover, is reported once.
+        let reports = slaves.compactMap { slave in
+            slave.member.flatMap { member in
+                slave.problem.flatMap { $0 == host.ownProblem ? nil : "Node \(member.id) at \(member.address) reports: \($0)" }
+            }
+        }
+        guard reports.isEmpty else { return (["This master serves."] + reports).joined(separator: " ") }
+        return "All is well: \(all.count) slave\(all.count == 1 ? " follows" : "s follow") this master."
     }
 }

@@ -42,7 +42,7 @@ package import Replication
         let context = master.context
         link = MasterLink(
             context.linkIdentity(over: channel), master: context.id, epoch: master.host.elections.epoch, nonce: try Digests.random(32),
-            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs())
+            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: NodeProfile(layout: context.layout))
         channel.highWater = Self.unsentBytesMax
     }
 
@@ -106,15 +106,17 @@ package import Replication
     /// The slave told who wrote its log.
     private func resume(_ ends: [GTID]) {
         guard !isWitness else { return attend() }
-        let runs = ends.map { LogHistory.Run(server: $0.server, last: $0.sequence) }
-        // Whether the log reaches back to its beginning is seen by who reads it.
-        let common = runs.isEmpty ? .start : LogHistory(runs, isComplete: false).flatMap { master.history?.resumePoint(for: $0) }
-        guard let common else {
-            let end = Position(ends.last)
-            return isGone(at: end, "the slave's log, which ends at \(end), has nothing in common with this master's as far as that is known")
+        guard let member else { return }
+        let point = ResumePoint(context: master.context, history: master.history, isTakingOver: master.takeover != nil)
+        point.find(for: ends, of: member) { [self] verdict in
+            guard channel.isOpen else { return }
+            switch verdict {
+            case .needsSnapshot(let why): isGone(at: Position(ends.last), why)
+            case .after(let common):
+                channel.write { Frame.resumeAt(common).encode(into: &$0) }
+                ship(after: common)
+            }
         }
-        channel.write { Frame.resumeAt(common).encode(into: &$0) }
-        ship(after: common)
     }
 
     private func attend() {
@@ -165,6 +167,14 @@ package import Replication
         news.committed = commitment
         sendNews()
     }
+
+    /// The newest protocol version that the slave speaks.
+    var version: ProtocolVersion { link.slaveVersion }
+
+    /// What the slave reports about itself for `health`.
+    var problem: String? { link.slaveProfile?.problem }
+
+    func tell(_ profile: NodeProfile) { if channel.isOpen, !channel.isFull { perform(link.profileChanged(to: profile)) } }
 
     private func sendNews() {
         guard !channel.isFull else { return }

@@ -5,6 +5,7 @@ package import EventLoop
 package import Failover
 package import Following
 import MariaDBConnector
+import NodeConfig
 import NodeCore
 import NodeLogging
 import NodeStorage
@@ -135,7 +136,9 @@ import SystemIO
             if let problem { return self.failed(problem) }
             do throws(SystemError) { try self.context.directory.keepWrote() } catch { return self.failed("\(error)") }
             self.context.neverRestartDatabase()
-            self.context.control.queries(["SET GLOBAL server_id=\(server)"]) { [weak self] result in
+            // A session keeps the server id that it began with. One that root opened on the slave would log under an id of no epoch.
+            let endRootSessions = self.context.settings.database.mode == .private ? ["KILL CONNECTION USER root"] : []
+            self.context.control.queries(["SET GLOBAL server_id=\(server)"] + endRootSessions) { [weak self] result in
                 guard let self, !self.isOver else { return }
                 if case .failure(let error) = result { return self.failed("\(error)") }
                 self.master.gate.databaseIsUp(binlog: Position(self.marker)) { [weak self] problem in

@@ -69,3 +69,15 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     package var text: String { String(decoding: message, as: UTF8.self) }
     package var description: String { "\(number) (\(state)) \(text)" }
 }
+
+extension DatabaseError {
+    /// ER_CRASHED_ON_USAGE
+    package static let crashedTable: UInt32 = 1194
+
+    /// The errors of the server and its engines for a table whose files are missing, marked as crashed, or corrupt.
+    private static let tableDamage: Set<UInt32> = [
+        29, 126, 127, 130, 134, 144, 145, 175, 176, 180, 1016, 1017, 1024, 1030, 1033, 1034, 1035, crashedTable, 1195, 1712, 1812, 1877, 1932,
+    ]
+
+    package var isTableDamage: Bool { Self.tableDamage.contains(number) }
+}

@@ -29,6 +29,8 @@ package import Telemetry
     /// Nil on a witness, and before the node has a role.
     package var database: NodeDatabase?
     package var isStopping = false
+    /// The server settings that must be equal on all nodes. It is empty until the database has been up.
+    package var layout: [String: String] = [:]
     package var measures = Measures()
     /// What clients are shown, as PEM; nil until it was loaded.
     private var certificates: [UInt8]?
@@ -60,8 +62,10 @@ package import Telemetry
     package func hello() throws -> Frame.Hello {
         Frame.Hello(
             cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: address,
-            nonce: try Digests.random(32), proof: [], isWitness: isWitness)
+            nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [], isWitness: isWitness)
     }
+
+    package var logOrigin: LogOrigin { LogOrigin(control, directory: directory.path, isPrivate: settings.database.mode == .private) }
 
     /// Whether nodes prove to each other who they are.
     package var hasSecret: Bool { !encryption.secrets.isEmpty }

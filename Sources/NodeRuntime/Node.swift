@@ -33,6 +33,7 @@ import Verifying
     /// What sessions have this node verify, by their numbers.
     var verifications: [UInt64: VerifyRun] = [:]
     private(set) lazy var memoryTables = MemoryTables(self)
+    private(set) lazy var tableCheck = TableCheck(loop, log: log)
     private(set) lazy var unfitMaster = UnfitMaster(self)
     private(set) lazy var verifier = Verifier(context, for: self)
     private(set) lazy var databaseWatch = DatabaseWatch(self)
@@ -64,6 +65,8 @@ import Verifying
     var otherCluster: String?
     /// For `health`: an address of HTTP is bound, and nobody accepts there.
     var httpTrouble: String?
+    /// For `health`: the account of an external database may not create the node's own tables.
+    var ownTablesTrouble: String?
     /// When failover was paused; nil where that was before its start.
     var pausedMs: Int?
     /// Writes wait: another node becomes master.
@@ -159,6 +162,7 @@ import Verifying
         control.use(target)
         memoryTables.connection.use(target)
         probe.use(target)
+        tableCheck.use(target, afterCrash: database?.startedAfterCrash ?? false)
         clients.look(by: target)
     }
 
@@ -169,12 +173,23 @@ import Verifying
     }
 
     func checkDatabase() {
+        control.query(ServerSupport.query) { [self] result in
+            let server: ServerSupport
+            do { server = ServerSupport(rows: try result.get().rows) } catch { return retryPreparation("\(error)") }
+            if let refusal = server.refusal { return failed?(refusal) ?? () }
+            if let warning = server.warning, context.layout.isEmpty { log.warning(warning) }
+            context.layout = server.layout(isPrivate: settings.database.mode == .private)
+            checkExternalDatabase(server)
+        }
+    }
+
+    private func checkExternalDatabase(_ server: ServerSupport) {
         guard settings.database.mode == .external else { return prepareDatabase() }
         if activeRole is SlaveRole, let host = settings.database.host, !NodeAddress(host: host, port: 0).isLoopback {
             failed?("a slave's external database replicates from the node over loopback, so it must run on the same machine; it is at \(host)")
             return
         }
-        ExternalCheck.run(control, role: role) { [self] problems in
+        ExternalCheck.run(control, server, role: role) { [self] problems in
             guard problems.isEmpty else {
                 let list = problems.map { "  - \($0)" }.joined(separator: "\n")
                 failed?("the external database is not fit for a \(role.rawValue):\n\(list)")
@@ -190,24 +205,29 @@ import Verifying
     private func prepareDatabase() {
         clients.findDefaults { [self] error in
             if let error { return retryPreparation("\(error)") }
-            findPosition()
+            makeOwnTables { [self] problem in if let problem { retryPreparation(problem) } else { checkBase() } }
         }
     }
 
-    private func findPosition() {
-        control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
-            let found: SmallResult
-            do { found = try result.get() } catch { return retryPreparation("\(error)") }
-            if role == .master { applied.advanced(to: Position(list: found["binlog"] ?? "") ?? .start) }
-            makeOwnTables { [self] problem in
-                if let problem { return retryPreparation(problem) }
-                guard let activeRole else { return retryPreparation("the node has no role yet") }
-                activeRole.databaseIsUp { [self] problem in
-                    guard self.activeRole === activeRole else { return }
-                    if let problem { return retryPreparation(problem) }
-                    openForClients()
-                }
+    private func checkBase() {
+        let use: BaseCheck.Use = role == .master ? .master(serverID: serverID, epoch: epoch) : .slave(journalEnd: journalEnd)
+        BaseCheck(context: context, use: use) { [self] outcome in
+            switch outcome {
+            case .ready(let position): handDatabaseToRole(at: position)
+            case .retry(let why): retryPreparation(why)
+            case .refused(let why): failed?(why)
             }
+        }.run()
+    }
+
+    private func handDatabaseToRole(at position: Position) {
+        if role == .master { applied.advanced(to: position) }
+        guard let activeRole else { return retryPreparation("the node has no role yet") }
+        tableCheck.tick()
+        activeRole.databaseIsUp { [self] problem in
+            guard self.activeRole === activeRole else { return }
+            if let problem { return retryPreparation(problem) }
+            openForClients()
         }
     }
 
@@ -239,7 +259,7 @@ import Verifying
         log.warning("the database could not be prepared; trying again", ["why": why])
         loop.after(milliseconds: 500) { [self] in
             guard database?.endpoint != nil, blocked != nil, !isStopping else { return }
-            prepareDatabase()
+            checkDatabase()
         }
     }
 
@@ -274,6 +294,8 @@ import Verifying
             guard !isStopping else { return }
             clients.tick()
             databaseWatch.tick()
+            if clients.common.takeTableDamage() { tableCheck.clientMetDamage() }
+            if blocked == nil { tableCheck.tick() }
             search.tick()
             context.watchCertificate()
             log.tellRepeats()

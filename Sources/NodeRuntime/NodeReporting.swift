@@ -18,11 +18,11 @@ import Verifying
 extension Node: ObservedNode {
     var report: NodeReport {
         let own = nodes().first { $0.id == id }
-        let troubles = troubles + [(activeRole as? SlaveRole)?.shortLogWords].compactMap { $0 }
+
         var report = NodeReport()
         (report.id, report.epoch, report.role) = (Int(id.rawValue), Int(clamping: epoch.rawValue), roleWord)
         report.state = isStopping ? "stopping" : removal != nil ? "removed" : probe.trouble?.stateWord ?? own?.state ?? "starting"
-        (report.health, report.troubles, report.progress) = (health, troubles.joined(separator: " "), progress)
+        (report.health, report.troubles, report.progress) = (health, ownProblem ?? "", progress)
         (report.applied, report.clients) = ("\(applied.value)", clients.common.clients)
         (report.mysql, report.http) = (mysqlAddress.map(reachable) ?? "", httpAddress.map { "\(httpScheme)://\(reachable($0))/" } ?? "")
         (report.isDatabaseWell, report.silentMs) = (database?.endpoint != nil && probe.trouble == nil, probe.silentMs)

@@ -39,6 +39,9 @@ extension Node {
         }
     }
 
+    /// The end of the journal, while the node's database is a replica of it.
+    var journalEnd: Position { ((activeRole as? SlaveRole)?.journal ?? (activeRole as? MasterRole)?.journal)?.written ?? .start }
+
     /// Whether the log has, for sure, another transaction where that one was.
     func hasTakenBack(_ position: Position) -> Bool {
         switch activeRole {

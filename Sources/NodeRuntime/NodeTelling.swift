@@ -10,6 +10,7 @@ import NodeCore
 import NodeLogging
 import NodeStorage
 import Observing
+import Replication
 import Sessions
 import Snapshots
 import TextFrontEnd
@@ -23,7 +24,9 @@ extension Node {
         var rows: [[String?]] = [
             ["node", "\(id)"], ["role", roleWord], ["epoch", "\(epoch)"], ["cluster", settings.cluster.name], ["address", address],
             ["mysql", mysqlAddress?.description ?? "off"], ["http", httpAddress?.description ?? "off"],
-            ["master", masterWords], ["version", DDBVersion.text], ["database", isWitness ? "none" : database?.endpoint == nil ? "down" : "up"],
+            ["master", masterWords], ["version", DDBVersion.text], ["commit", buildCommit], ["protocol", "\(ProtocolVersion.newest.number)"],
+            ["protocol.cluster", clusterVersion.map { "\($0.number)" } ?? "-"],
+            ["database", isWitness ? "none" : database?.endpoint == nil ? "down" : "up"],
             ["database.mode", settings.database.mode.rawValue], ["database.version", databaseVersion],
             ["database.corrections", "\(databaseWatch.corrections)"],
             ["members", membershipWords], ["failover", failoverWords],
@@ -39,6 +42,13 @@ extension Node {
             ["health", health],
         ]
         return rows
+    }
+
+    /// Nil if this node has no link to a master.
+    private var clusterVersion: ProtocolVersion? {
+        if let master { return master.clusterVersion }
+        guard let link = leaderLink, link.isJoined else { return nil }
+        return link.masterProfile?.clusterVersion ?? .initial
     }
 
     private var membershipWords: String {
@@ -100,18 +110,37 @@ extension Node {
     var troubles: [String] {
         [
             otherCluster, clients.common.shortageWords, databaseWatch.words, search.words, verifier.words, context.certificateWords,
-            AuditLog.node.trouble, AuditLog.slow.trouble, observer.trouble, httpTrouble,
+            AuditLog.node.trouble, AuditLog.slow.trouble, observer.trouble, httpTrouble, ownTablesTrouble, tableCheck.problem, diskWarning,
             isPaused ? "Automatic failover is paused: say .resume." : nil,
         ]
         .compactMap { $0 }
     }
 
+    /// A disk that is full already is reported by the role.
+    private var diskWarning: String? {
+        guard let space = probe.space, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), probe.trouble == nil else { return nil }
+        return "The disk of \(directory.path) has only \(space.freeBytes >> 20) MiB free: make room before writes stop."
+    }
+
+    var ownProblem: String? {
+        let all = troubles + [(activeRole as? SlaveRole)?.shortLogWords].compactMap { $0 }
+        return all.isEmpty ? nil : all.joined(separator: " ")
+    }
+
+    /// The documented beginning of `health` when the whole cluster is well.
+    private static let wellPrefix = "All is well"
+
     var health: String {
         if let removal { return "Not serving: \(String(decoding: removal.message, as: UTF8.self))." }
-        let troubles = troubles
         let role = roleHealth
-        // Not all is.
-        return (troubles + (troubles.isEmpty || !role.hasPrefix("All is well") ? [role] : [])).joined(separator: " ")
+        guard role.hasPrefix(Self.wellPrefix) else { return (troubles + [role]).joined(separator: " ") }
+        let problems = troubles.isEmpty ? [(activeRole as? any FollowingRole)?.clusterProblem].compactMap { $0 } : troubles
+        return problems.isEmpty ? role : problems.joined(separator: " ")
+    }
+
+    var clusterProblem: String? {
+        let health = health
+        return health.hasPrefix(Self.wellPrefix) ? nil : health
     }
 
     private var encryptionWords: String {

@@ -86,6 +86,9 @@ package import Telemetry
             Int(clamping: context.applied.value.sequence), host.differs, context.database?.crashes ?? 0
         )
         (metrics.clientsMax, metrics.pool) = (settings.limits.connectionsMax, (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax))
+        metrics.disk = context.probe.space.map {
+            (Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes), $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin))
+        }
         metrics.journal = host.journal.map { ($0.totalBytes, $0.segments.count, settings.replication.journalBytesMax) }
         metrics.certificateEndsMs = context.certificateSeconds.map { (Int(WallClock.milliseconds() / 1000) + $0) * 1000 }
         return metrics

@@ -47,7 +47,7 @@ package import Replication
         self.event = event
         let hello = Frame.Hello(
             cluster: context.settings.cluster.name, uuid: context.directory.state.uuid, id: context.id.rawValue, address: context.address,
-            nonce: try Digests.random(32), proof: [])
+            nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [])
         link = PeerAsker(context.linkIdentity(to: address.description), wanted: id, uuid: context.membership.uuids[id], hello: hello)
         dialer = Dialer(context.loop, for: self, host: address.host, port: address.port, timeoutMs: connectMs) { this, result in
             this.dialer = nil

@@ -17,6 +17,11 @@ struct ByteWriter {
 
     mutating func position(_ value: Position) { string(value.gtid?.description ?? "") }
 
+    mutating func rows(_ rows: [[String?]]) {
+        number(UInt32(rows.count))
+        for row in rows { fields(row) }
+    }
+
     /// Texts, some of which may be missing.
     mutating func fields(_ values: [String?]) {
         number(UInt32(values.count))

@@ -18,6 +18,8 @@ package enum Frame: Equatable, Sendable {
     case resumeAt(Position)
     /// Master to slave: who belongs to the cluster, in the master's words.
     case members(String)
+    /// Either way, from protocol version 2 on. The master sends its own after the hello, and the slave answers with its own.
+    case profile(NodeProfile)
     /// Master to slave: binlog events, as its database logged them. The first begins here; the last may go on in what follows.
     case events([UInt8])
     /// Master to slave: the bytes that come next, wherever the frame before ended.
@@ -206,6 +208,8 @@ package struct LinkRefusal: Error, Equatable, Sendable {
         case notYet = 13
         /// A change of master came after the one that made this node master.
         case laterEpoch = 14
+        /// The servers' layouts differ. It is sent from protocol version 2 on.
+        case incompatible = 15
     }
 
     package let reason: Reason
@@ -217,7 +221,7 @@ package struct LinkRefusal: Error, Equatable, Sendable {
     /// To nodes that don't know the secret, and to earlier versions.
     package static let plain = LinkRefusal(
         .secretMissing,
-        "nodes talk by TLS here, which takes the cluster's secret; for an upgrade from a version without it, set tls.nodes to \"prefer\"")
+        "nodes talk by TLS here, which takes the cluster's secret; a ddbnode build older than 0543cd3 has no TLS: stop all nodes to upgrade it")
 
     package init(_ reason: Reason, _ words: String, master: String = "") {
         self.reason = reason

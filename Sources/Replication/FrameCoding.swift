@@ -17,7 +17,7 @@ extension Frame {
     enum Kind: UInt8 {
         case challenge = 1
         case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted, snapshotQueued, snapshotData,
-            snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents
+            snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents, profile
 
         /// What the log comes in.
         var isLog: Bool { self == .events || self == .moreEvents || isPackedLog }
@@ -75,6 +75,9 @@ extension Frame {
         case .members(let text):
             w.string(text)
             return .members
+        case .profile(let profile):
+            w.rows(profile.rows)
+            return .profile
         case .events(let events):
             w.bytes = events
             return .events
@@ -134,8 +137,7 @@ extension Frame {
             w.fields(fields)
             return .ask
         case .response(let rows):
-            w.number(UInt32(rows.count))
-            for row in rows { w.fields(row) }
+            w.rows(rows)
             return .response
         case .requestFailed(let fields):
             w.fields(fields)
@@ -180,6 +182,7 @@ extension Frame {
             return .refused(LinkRefusal(reason, words, master: master))
         case .resume: return r.ends().map { .resume($0) }
         case .resumeAt: return r.position().map { .resumeAt($0) }
+        case .profile: return r.rows().map { .profile(NodeProfile(rows: $0)) }
         case .members: return r.string(max: membersBytesMax).map { .members($0) }
         case .events, .moreEvents, .packedEvents, .packedMoreEvents, .snapshotData: return nil
         case .readIndex: return r.number(UInt64.self).map { .readIndex($0) }
@@ -308,10 +311,14 @@ package struct FrameReader: Sendable {
             throw LinkRefusal(.badFrame, "a frame of \(count) bytes and kind \(kind) is none this version of ddbnode sends")
         }
         guard pendingBytes >= 4 + count else { return nil }
-        let frame = buffer.withUnsafeBytes { Frame.decode(kind: kind, UnsafeRawBufferPointer(rebasing: $0[(start + 5)..<(start + 4 + count)])) }
+        let fields = (start + 5)..<(start + 4 + count)
+        let frame = buffer.withUnsafeBytes { Frame.decode(kind: kind, UnsafeRawBufferPointer(rebasing: $0[fields])) }
         start += 4 + count
         if Frame.Kind(rawValue: kind)?.isLog ?? false { logBytes += UInt64(4 + count) }
-        guard let frame else { throw LinkRefusal(.badFrame, "a frame of kind \(kind) could not be read") }
-        return frame
+        if let frame { return frame }
+        // The acks of builds before 0543cd3 lack the last field.
+        let padded = Array(buffer[fields]) + [UInt8](repeating: 0, count: MemoryLayout<UInt64>.size)
+        if case .ack? = padded.withUnsafeBytes({ Frame.decode(kind: kind, $0) }) { throw .earlyRelease }
+        throw LinkRefusal(.badFrame, "a frame of kind \(kind) could not be read")
     }
 }

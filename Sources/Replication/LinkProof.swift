@@ -34,6 +34,9 @@ package struct LinkIdentity: Sendable {
             cluster: cluster, master: own, epoch: epoch, secured: prove != nil, nonce: Frame.Challenge.nonce(random, uuid: uuid))
     }
 
+    /// Whether the challenge comes from a build before 0543cd3, which did not yet state the uuid of its data directory.
+    func isOfEarlyRelease(_ challenge: Frame.Challenge) -> Bool { challenge.uuid == nil && !uuid.isEmpty }
+
     /// The slave's proof covers all it claims and both nonces, so that none of it can be altered or replayed.
     func slaveProof(_ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [UInt8] {
         prove?(transcript("slave", challenge, hello, id: hello.id)) ?? []

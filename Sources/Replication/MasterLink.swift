@@ -2,6 +2,8 @@ package import ClusterModel
 
 /// The master's side of a link to one slave: proves, admits, then ships.
 ///
+/// From protocol version 2 on, both ends exchange their profiles between the hello and the admission.
+///
 ///     challenged ──hello──► admitting ──admitted()──► welcomed ──resume──► shipping
 ///                                                              └─ack──► welcomed: it takes a snapshot elsewhere, and only tells how far it is
 package struct MasterLink: Sendable {
@@ -23,6 +25,7 @@ package struct MasterLink: Sendable {
 
     private enum State: Equatable {
         case challenged
+        case introducing(Frame.Hello)
         case admitting(Frame.Hello)
         case welcomed
         case shipping
@@ -34,9 +37,17 @@ package struct MasterLink: Sendable {
     private let timeoutMs: Int
     private var state = State.challenged
     private var lastHeardMs: Int
+    private var profile: NodeProfile
+    /// The newest protocol version that the slave speaks; it is known from its hello on.
+    package private(set) var slaveVersion = ProtocolVersion.initial
+    /// Nil for a slave that speaks version 1.
+    package private(set) var slaveProfile: NodeProfile?
 
     /// `nonce`: 32 random bytes, used for this link alone.
-    package init(_ identity: LinkIdentity, master: NodeID, epoch: Epoch, nonce: [UInt8], timeoutMs: Int, nowMs: Int) {
+    package init(
+        _ identity: LinkIdentity, master: NodeID, epoch: Epoch, nonce: [UInt8], timeoutMs: Int, nowMs: Int, profile: NodeProfile = NodeProfile()
+    ) {
+        self.profile = profile
         self.identity = identity
         self.timeoutMs = timeoutMs
         challenge = identity.challenge(master, epoch, random: nonce)
@@ -54,12 +65,20 @@ package struct MasterLink: Sendable {
             state = .closed
             return [.peerRefused(refusal)]
         case (.challenged, .hello(let hello)): return greeted(hello)
+        case (.introducing(let hello), .profile(let theirs)):
+            slaveProfile = theirs
+            if let refusal = profile.refusal(of: theirs) { return refuse(refusal) }
+            state = .admitting(hello)
+            return [.admit(hello)]
+        case (.admitting, .profile(let theirs)), (.welcomed, .profile(let theirs)), (.shipping, .profile(let theirs)):
+            slaveProfile = theirs
+            return profile.refusal(of: theirs).map { refuse($0) } ?? []
         case (.welcomed, .resume(let ends)):
             state = .shipping
             return [.resume(ends)]
         case (.shipping, .readIndex(let number)): return [.readIndex(number)]
         case (.shipping, .ack(let ack)), (.welcomed, .ack(let ack)): return [.progressed(ack)]
-        case (_, .challenge), (_, .hello), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed), (_, .readIndex), (_, .readAnswer),
             (_, .ask),
             (_, .response), (_, .requestFailed), (_, .snapshotWanted), (_, .snapshotQueued),
@@ -83,8 +102,24 @@ package struct MasterLink: Sendable {
         guard identity.equal(identity.slaveProof(challenge, hello), hello.proof) else {
             return refuse(LinkRefusal(.badProof, "the joining node's cluster secret is not this cluster's"))
         }
-        state = .admitting(hello)
-        return [.admit(hello)]
+        guard hello.versions.oldest <= .newest else {
+            let words = "the joining node needs protocol version \(hello.versions.oldest.number) or later, and the master speaks up to "
+            return refuse(LinkRefusal(.incompatible, words + "\(ProtocolVersion.newest.number); upgrade one release at a time"))
+        }
+        slaveVersion = hello.versions.newest
+        guard slaveVersion >= .profiles else {
+            state = .admitting(hello)
+            return [.admit(hello)]
+        }
+        state = .introducing(hello)
+        return [.send(.profile(profile))]
+    }
+
+    /// The master's profile is this one now. An admitted slave that understands profiles is told if it has changed.
+    package mutating func profileChanged(to new: NodeProfile) -> [Action] {
+        guard new != profile, state == .welcomed || state == .shipping, let slaveProfile else { return [] }
+        profile = new
+        return new.refusal(of: slaveProfile).map { refuse($0) } ?? [.send(.profile(new))]
     }
 
     /// The slave has an id, durably.

@@ -63,7 +63,7 @@ package struct PeerAnswerer: Sendable {
         case (.ready, .snapshotWanted(let kind)):
             state = .giving
             return [.giveSnapshot(kind)]
-        case (_, .challenge), (_, .hello), (_, .welcome), (_, .refused), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .refused), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat),
             (_, .ack),
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
@@ -160,6 +160,7 @@ package struct PeerAsker: Sendable {
             guard challenge.cluster == identity.cluster, challenge.secured == (identity.prove != nil) else {
                 return refuse(LinkRefusal(.otherCluster, "the node there is of another cluster, or only one of the two has a cluster secret"))
             }
+            if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
             guard challenge.master == wanted else {
                 return refuse(LinkRefusal(.idTaken, "node \(challenge.master) answers there, not node \(wanted)"))
             }
@@ -189,7 +190,7 @@ package struct PeerAsker: Sendable {
             guard done.bytes == bytes else { return refuse(LinkRefusal(.badStream, "\(bytes) bytes of the snapshot came, not \(done.bytes)")) }
             state = .ready
             return [.snapshot(.done(done))]
-        case (_, .challenge), (_, .hello), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone),
             (_, .heartbeat), (_, .ack),
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),

@@ -49,12 +49,17 @@ package struct SlaveLink: Sendable {
     private var state = State.connected
     private var lastHeardMs: Int
     private var events: EventIntake
+    private var profile: NodeProfile
+    /// Nil for a master that speaks protocol version 1.
+    package private(set) var masterProfile: NodeProfile?
 
     /// `hello` says who the slave is; its proof is made here. Its nonce: 32 random bytes, used for this link alone. `members`: the folders' uuids, as far
     /// as the slave knows its cluster.
     package init(
-        _ identity: LinkIdentity, hello: Frame.Hello, members: [NodeID: String] = [:], checksum: @escaping Checksum, timeoutMs: Int, nowMs: Int
+        _ identity: LinkIdentity, hello: Frame.Hello, members: [NodeID: String] = [:], checksum: @escaping Checksum, timeoutMs: Int, nowMs: Int,
+        profile: NodeProfile = NodeProfile()
     ) {
+        self.profile = profile
         self.members = members
         self.identity = identity
         self.hello = hello
@@ -74,6 +79,13 @@ package struct SlaveLink: Sendable {
             return [.close(refusal)]
         case (.connected, .challenge(let challenge)): return challenged(challenge)
         case (.greeted(let challenge, let hello), .welcome(let welcome)): return welcomed(welcome, challenge, hello)
+        case (.greeted, .profile(let theirs)) where masterProfile == nil:
+            masterProfile = theirs
+            return [.send(.profile(profile))]
+        case (.joined, .profile(let theirs)), (.resuming, .profile(let theirs)), (.receiving, .profile(let theirs)),
+            (.watching, .profile(let theirs)):
+            masterProfile = theirs
+            return []
         case (.receiving, .events(let bytes)): return received(bytes, isMore: false)
         case (.receiving, .moreEvents(let bytes)): return received(bytes, isMore: true)
         case (.resuming, .gone(let words)), (.receiving, .gone(let words)): return [.gone(words)]
@@ -88,7 +100,7 @@ package struct SlaveLink: Sendable {
         case (.receiving, .heartbeat(let heartbeat)): return [.committed(heartbeat.committed), .heard(heartbeat)]
         case (.receiving, .readAnswer(let number, let position, let refusal)): return [.readAnswer(number, position, refusal: refusal)]
         case (.receiving, .committed(let commitment)): return [.committed(commitment)]
-        case (_, .challenge), (_, .hello), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat), (_, .ack), (_, .committed), (_, .readIndex), (_, .readAnswer),
             (_, .ask),
             (_, .response), (_, .requestFailed), (_, .snapshotWanted), (_, .snapshotQueued),
@@ -110,6 +122,7 @@ package struct SlaveLink: Sendable {
                 : "this node has a cluster secret and the master has none; name the same secret on both as cluster.secretFile"
             return refuse(LinkRefusal(.secretMissing, words))
         }
+        if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
         if let words = strangeness(of: challenge) { return refuse(LinkRefusal(.idTaken, words)) }
         hello.proof = identity.slaveProof(challenge, hello)
         state = .greeted(challenge, hello)
@@ -165,6 +178,13 @@ package struct SlaveLink: Sendable {
     /// Takes no events: it only hears and tells how far everybody is.
     package mutating func watch() {
         if state == .joined { state = .watching }
+    }
+
+    /// This node's profile is this one now. A master that understands profiles is told if it has changed.
+    package mutating func profileChanged(to new: NodeProfile) -> [Action] {
+        guard new != profile, masterProfile != nil, state != .closed else { return [] }
+        profile = new
+        return [.send(.profile(new))]
     }
 
     /// Asks up to where a read must see.

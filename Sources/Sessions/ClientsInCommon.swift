@@ -21,6 +21,7 @@ package final class ClientsInCommon: Sendable {
     private let guessedMs = Atomic<Int>(Int.min / 2)
     private let shortages = Mutex(Shortages())
     private let lastSession = Atomic<UInt64>(0)
+    private let metDamage = Atomic<Bool>(false)
     let loops: Int
     private let arriving = Atomic<Int>(0)
     private let places = Mutex(Places())
@@ -129,6 +130,14 @@ package final class ClientsInCommon: Sendable {
 
     var requestBytes: Int { requests.load(ordering: .relaxed) }
     func count(requestBytes change: Int) { if change != 0 { requests.wrappingAdd(change, ordering: .relaxed) } }
+
+    // MARK: Damaged tables
+
+    /// Called with each error of a client's statement on this node's database.
+    func noteError(_ error: DatabaseError) { if error.isTableDamage { metDamage.store(true, ordering: .relaxed) } }
+
+    /// Whether a statement has failed on a damaged table since the last call.
+    package func takeTableDamage() -> Bool { metDamage.exchange(false, ordering: .relaxed) }
 
     // MARK: Shortages
 

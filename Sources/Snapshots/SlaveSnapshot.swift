@@ -159,7 +159,8 @@ import SystemIO
         }
     }
 
-    private var isExternal: Bool { context.settings.database.mode == .external }
+    /// The database is filled by statements: it is external, or a snapshot of an external one waits to be loaded into it.
+    private var isExternal: Bool { context.settings.database.mode == .external || (try? external.pending()) != nil }
 
     private func begin(_ why: String) {
         guard EventLoop.nowMs() >= notBeforeMs else { return }
@@ -207,9 +208,9 @@ import SystemIO
 
     private func over(_ end: SnapshotFetch.End, _ donor: NodeStatus) {
         switch end {
-        case .ready(let position):
+        case .ready(let position, let kind):
             (givenBySlave, record.donor) = (donor.role == .slave ? position : nil, donor.id)
-            replace(position)
+            replace(position, kind)
         case .failed(let why):
             if !skips(donor, why) { pause("\(donor.wordsAsDonor): \(why)") }
         case .refused(let why):
@@ -244,13 +245,15 @@ import SystemIO
 
     // MARK: Replacing
 
-    private func replace(_ position: Position) {
+    private func replace(_ position: Position, _ kind: SnapshotKind) {
         state = .replacing(position)
         retryMs = Self.retryFirstMs
         let isForced = forced != nil
         (forced, isInPlaceOfParted) = (nil, isForced)
         do throws(SystemError) { try context.directory.keep(unsettled: nil) } catch { return giveUp("\(error)") }
-        if isExternal { return loadLater(position) }
+        // A logical snapshot is loaded when the node next connects to the database.
+        do { if kind == .logical { try external.willLoad(position) } } catch { return giveUp("\(error)") }
+        if context.settings.database.mode == .external { return slave.reconnectDatabase("a snapshot is loaded into it") }
         context.log.notice("the database starts again on the snapshot", ["position": "\(position)"])
         let (directory, log) = (context.directory.path, context.log)
         let name = "replaced-\(WallClock.milliseconds())"
@@ -259,7 +262,7 @@ import SystemIO
                 let kept = try SavedBinlog.keep(of: directory + "/mariadb", in: directory + "/cut-off", as: name)
                 log.warning("the binlog of the database that is replaced is kept for a look", ["folder": kept])
             }
-            try SnapshotFiles(directory: directory).swap()
+            if kind == .physical { try SnapshotFiles(directory: directory).swap() }
         } done: { [weak self] problem in
             guard let self else { return }
             guard let problem else { return self.slave.snapshotReplaced() }
@@ -289,12 +292,6 @@ import SystemIO
     }
 
     // MARK: An external database
-
-    /// What is whole in the spool goes into the database when that is next connected to.
-    private func loadLater(_ position: Position) {
-        do { try external.willLoad(position) } catch { return giveUp("\(error)") }
-        slave.reconnectDatabase("a snapshot is loaded into it")
-    }
 
     private func settleExternal(_ done: @escaping @LoopActor (String?) -> Void) {
         do {

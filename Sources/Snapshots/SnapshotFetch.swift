@@ -20,7 +20,7 @@ import Replication
 
     package enum End {
         /// Whole, on disk, beside the database that is there.
-        case ready(Position)
+        case ready(Position, SnapshotKind)
         /// Another attempt may come through.
         case failed(String)
         /// That node gives none, now or later.
@@ -34,6 +34,9 @@ import Replication
 
     private let context: NodeContext
     private let donor: NodeStatus
+    private let address: NodeAddress
+    /// Logical if either of the two databases is external, because its files are not the node's.
+    private var kind: SnapshotKind
     /// What this node holds already: a copy of less is of no use.
     private let floor: Position
     private var whenOver: (@LoopActor (End) -> Void)?
@@ -54,6 +57,12 @@ import Replication
         self.donor = donor
         self.floor = floor
         whenOver = over
+        self.address = address
+        kind = context.settings.database.mode == .private ? .physical : .logical
+        dial()
+    }
+
+    private func dial() {
         do throws(Digests.NoRandomness) {
             channel = try PeerChannel(context, donor.id, at: address, connectMs: Self.connectTimeoutMs) { [weak self] in self?.heard($0) }
         } catch {
@@ -62,8 +71,6 @@ import Replication
         }
     }
 
-    /// An external database's files are not the node's.
-    private var kind: SnapshotKind { context.settings.database.mode == .private ? .physical : .logical }
     private var donorWords: String { donor.wordsAsDonor }
 
     /// How far it is, as a part of a sentence.
@@ -82,6 +89,9 @@ import Replication
         switch event {
         case .ready: channel?.wantSnapshot(kind)
         case .snapshot(let step): took(step)
+        case .ended(let refusal) where refusal.reason == .noSnapshot && kind == .physical:
+            kind = .logical
+            dial()
         case .ended(let refusal): if refusal.reason == .noSnapshot { end(.refused(refusal.words)) } else { fail(refusal.words) }
         case .answered: fail("it sent what was not asked for")
         }
@@ -135,7 +145,7 @@ import Replication
         case .preparing:
             phase = .preparing
             context.log.notice("snapshot received; making it consistent", ["bytes": "\(bytes)"])
-        case .ready(let position): end(.ready(position))
+        case .ready(let position): end(.ready(position, kind))
         case .failed(let problem): fail("\(problem)")
         }
     }

@@ -20,9 +20,7 @@ package import Replication
     /// Why there is none of this kind to be had here now; nil: there is.
     package func refusal(_ kind: SnapshotKind) -> LinkRefusal? {
         guard kind == .logical || context.settings.database.mode == .private else {
-            let words =
-                "its database is external, so its node can't copy its files: fill the slave by hand (Docs/Operations.md, \"Rebuilding a slave\")"
-            return LinkRefusal(.noSnapshot, words)
+            return LinkRefusal(.noSnapshot, "its database is external, so its node can't copy its files")
         }
         return host.snapshotRefusal.map { LinkRefusal(.snapshotFailed, "node \(context.id) gives none now: \($0)") }
     }

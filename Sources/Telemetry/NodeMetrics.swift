@@ -12,6 +12,7 @@ package struct NodeMetrics: Sendable {
     package var clientsMax = 0
     package var pool = (inUse: 0, idle: 0, waiting: 0, most: 0)
     package var journal: (bytes: Int, files: Int, bytesMax: Int)?
+    package var disk: (freeBytes: Int, sizeBytes: Int, isLow: Bool)?
     package var crashes = 0
     package var differs = false
     /// Milliseconds since 1970.
@@ -42,6 +43,9 @@ package struct NodeMetrics: Sendable {
         out.flag("writable", "Whether it is master and takes writes.", node.takesWrites)
         out.flag("database_up", "Whether its database answers and has room.", node.isWitness ? nil : node.isDatabaseWell)
         out.counters("database_crashes", "How often its private database has died.", [("", crashes)])
+        out.gauge("disk_free_bytes", "Free space on the disk of its data directory.", disk?.freeBytes)
+        out.gauge("disk_size_bytes", "The size of that disk.", disk?.sizeBytes)
+        out.flag("disk_low", "Whether the free space is below limits.diskFreeBytesMin.", disk?.isLow)
         out.flag("needs_attention", "Whether health in .status names a trouble besides its state.", !node.troubles.isEmpty)
         out.flag("data_differs", "Whether .verify found nodes that differ.", differs)
         out.gauge("tls_expiry_timestamp", "When the certificate that clients see ends, since 1970.", milliseconds: certificateEndsMs)

@@ -9,7 +9,7 @@ package enum Probe: Sendable {
         case "/replica": self = .replica
         case "/read-only": self = .readOnly
         case "/sync", "/synchronous", "/quorum": self = .synchronous
-        case "/read-only-sync", "/read-only-quorum": self = .readOnlySynchronous
+        case "/read-only-sync", "/read-only-synchronous", "/read-only-quorum": self = .readOnlySynchronous
         case "/async", "/asynchronous": self = .asynchronous
         case "/liveness": self = .liveness
         case "/readiness": self = .readiness
@@ -18,10 +18,15 @@ package enum Probe: Sendable {
         }
     }
 
-    /// - Parameter lag: what a slave may be behind; nil: anything.
-    package func passes(_ node: NodeReport, lag: LagLimit? = nil) -> Bool {
+    /// - Parameters:
+    ///   - lag: what a slave may be behind; nil: anything.
+    ///   - replicationState: the state that a slave must be in; nil: any.
+    package func passes(_ node: NodeReport, lag: LagLimit? = nil, replicationState: String? = nil) -> Bool {
         let isMaster = node.isMaster && node.isServing
-        let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != "apply-failed" && lag?.allows(node) ?? true
+        // As in Patroni, a slave streams while it receives the log, whether or not it has applied all of it.
+        let isStreaming = node.hearsMaster && ["streaming", "catching-up"].contains(node.state)
+        let isInState = replicationState.map { $0 == "streaming" ? isStreaming : $0 == node.state } ?? true
+        let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != "apply-failed" && isInState && lag?.allows(node) ?? true
         return switch self {
         case .primary: node.takesWrites
         case .leader: node.isMaster
@@ -33,6 +38,19 @@ package enum Probe: Sendable {
         case .liveness: true
         case .readiness: isMaster || isReplica || node.isWitness && node.isServing
         case .health: node.isWitness ? node.isServing : node.isDatabaseWell
+        }
+    }
+}
+
+extension Probe {
+    /// Whether the node has every tag that the query asks for with `tag_<name>=<value>`.
+    ///
+    /// As in Patroni, the probes for the master, for liveness and for readiness ignore tags.
+    package func matches(tags: [String: String], query: [String: String]) -> Bool {
+        switch self {
+        case .primary, .leader, .liveness, .readiness: true
+        case .replica, .readOnly, .synchronous, .readOnlySynchronous, .asynchronous, .health:
+            query.allSatisfy { name, value in !name.hasPrefix("tag_") || tags[String(name.dropFirst("tag_".count))] == value }
         }
     }
 }

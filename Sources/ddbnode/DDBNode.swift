@@ -50,7 +50,7 @@ struct DDBNode: ParsableCommand {
               2  wrong command line or configuration: nothing was started
               ddbnode verify has more: see ddbnode verify --help
             """,
-        version: "ddbnode \(DDBVersion.text)",
+        version: "ddbnode \(DDBVersion.text) (\(buildCommit))",
         subcommands: [CheckConfig.self, ConsoleCommand.self, VerifyCommand.self])
 
     @OptionGroup var node: NodeFlags

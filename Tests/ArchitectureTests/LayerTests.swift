@@ -89,6 +89,7 @@ private let allowed: [String: Set<String>] = [
         "EventLoop",
         "Digests", "MariaDBConnector", "MariaDBServer", "CSystem", "Dispatch", "Glibc", "Logging", "Synchronization",
     ],
+    "BuildCommit": ["Foundation", "PackagePlugin"],
     "Console": ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CEdit", "CSystem", "Dispatch", "Glibc", "Synchronization"],
     "ddbnode": ["SystemIO", "NodeConfig", "TLS", "NodeRuntime", "NodeLogging", "LineProtocol", "Console", "ClusterModel", "ArgumentParser", "Glibc"],
 ]

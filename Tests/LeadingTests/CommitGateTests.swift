@@ -15,6 +15,8 @@ import Testing
 /// The gate on a real database. Slaves are what the test says they are.
 @Suite(.serialized) @LoopActor struct CommitGateTests {
     private final class Host: LeadingHost {
+        let clusterProblem: String? = nil
+        let ownProblem: String? = nil
         let context: NodeContext
 
         init(_ context: NodeContext) { self.context = context }

@@ -17,7 +17,8 @@ package import MariaDBConnector
     private var isAnswered = true
     private var askedMs = 0
     private var isLooking = false
-    private var freeBytes: UInt64?
+    /// Of the fullest of the database's disks; nil until the database has been up.
+    package private(set) var space: DiskSpace?
 
     /// Called every half second while the database is up, after the look.
     package var looked: (@LoopActor () -> Void)?
@@ -54,7 +55,7 @@ package import MariaDBConnector
     private func tickLater() { timer = loop.after(milliseconds: DatabaseFitness.tickMs) { [weak self] in self?.tick() } }
 
     private func tick() {
-        fitness.ticked(isAnswered: isAnswered, freeBytes: freeBytes)
+        fitness.ticked(isAnswered: isAnswered, freeBytes: space?.freeBytes)
         ask()
         look()
         looked?()
@@ -73,17 +74,17 @@ package import MariaDBConnector
         isLooking = true
         let paths = paths
         loop.run(on: Self.queue) {
-            paths.compactMap(Self.freeBytes).min()
-        } done: { [weak self] free in
+            paths.compactMap(Self.space).min { $0.freeBytes < $1.freeBytes }
+        } done: { [weak self] space in
             self?.isLooking = false
-            self?.freeBytes = free
+            self?.space = space
         }
     }
 
-    private nonisolated static func freeBytes(_ path: String) -> UInt64? {
+    private nonisolated static func space(_ path: String) -> DiskSpace? {
         var facts = statvfs()
         guard statvfs(path, &facts) == 0 else { return nil }
-        return UInt64(facts.f_bavail) * UInt64(facts.f_frsize)
+        return DiskSpace(freeBytes: UInt64(facts.f_bavail) * UInt64(facts.f_frsize), sizeBytes: UInt64(facts.f_blocks) * UInt64(facts.f_frsize))
     }
 }
 

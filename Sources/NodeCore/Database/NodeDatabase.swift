@@ -3,6 +3,7 @@ package import ClusterModel
 package import Digests
 import Dispatch
 package import EventLoop
+import Glibc
 package import MariaDBConnector
 import MariaDBServer
 package import NodeConfig
@@ -66,6 +67,10 @@ import TLS
     /// Of a server that does not take connections yet.
     private var startingPID: Int32?
     package private(set) var crashes = 0
+    /// The private server did not shut down cleanly before its last start.
+    package private(set) var startedAfterCrash = false
+    /// mariadbd removes this file when it shuts down cleanly.
+    private let pidFile: String
     private let remake: (@LoopActor (NodeDatabase, ServerStart) -> PrivateServer)?
     private var serverStart: ServerStart?
     private var replacement: Replacement?
@@ -88,6 +93,7 @@ import TLS
         self.settings = settings.database
         self.event = event
         self.log = log
+        pidFile = directory.path + "/mariadb/mariadb.pid"
         tls = try? DatabaseTLS(isBelieved: settings.database.mode == .private)
         switch settings.database.mode {
         case .private:
@@ -146,6 +152,7 @@ import TLS
 
     private func startServer() {
         guard !isStopped, let serverStart else { return }
+        startedAfterCrash = access(pidFile, F_OK) == 0
         server = remake?(self, serverStart)
         server?.start()
     }
@@ -234,6 +241,7 @@ import TLS
                     "log": exit.lastLogLines.suffix(3).joined(separator: " | "),
                 ])
             crashes += 1
+            startedAfterCrash = true
             // What the server logs may hold SQL.
             AuditLog.node.add("database died", [("how", exit.words)])
             self.event(.down("it \(exit.words)" + (exit.restartInMs == nil ? "" : "; it is started again")))

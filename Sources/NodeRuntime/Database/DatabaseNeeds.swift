@@ -29,7 +29,8 @@ struct DatabaseNeeds: Equatable {
             switch value {
             // Some numbers are told with decimals.
             case .exactly(let wanted):
-                found.map { $0.uppercased() == wanted.uppercased() || Double($0) != nil && Double($0) == Double(wanted) } ?? false
+                found.map { DatabaseNeeds.canonical($0) == DatabaseNeeds.canonical(wanted) || Double($0) != nil && Double($0) == Double(wanted) }
+                    ?? false
             case .atLeast(let least): found.flatMap { Int($0) } ?? 0 >= least
             }
         }
@@ -54,6 +55,9 @@ struct DatabaseNeeds: Equatable {
             return "SET GLOBAL \(variable)=\(isNumber ? wanted : "'\(wanted)'")"
         }
     }
+
+    /// A value in upper case, with OFF and ON as 0 and 1: MariaDB 12 reports `read_only` by name.
+    static func canonical(_ value: String) -> String { ["OFF": "0", "ON": "1"][value.uppercased()] ?? value.uppercased() }
 
     /// In the order in which they are set right: commits are held only when it is settled how.
     var all: [Need] {

@@ -32,32 +32,40 @@ import MariaDBConnector
     }
 
     /// `done` hears the list of what is wrong; empty when the server is fit.
-    static func run(_ control: ControlConnection, role: Role, done: @escaping @LoopActor ([String]) -> Void) {
+    static func run(_ control: ControlConnection, _ server: ServerSupport, role: Role, done: @escaping @LoopActor ([String]) -> Void) {
         let demands = demands(role)
         let columns = demands.map { "@@GLOBAL.\($0.variable) AS `\($0.variable)`" }.joined(separator: ", ")
         control.query("SELECT \(columns)") { result in
             switch result {
             case .failure(let error): done(["its settings can't be read: \(error)"])
             case .success(let found):
-                let wrong = demands.filter { !$0.values.contains((found[$0.variable] ?? "").uppercased()) }
+                let wrong = demands.filter { !$0.values.contains(DatabaseNeeds.canonical(found[$0.variable] ?? "")) }
                 let settings = wrong.map {
                     "\($0.variable) is \(found[$0.variable] ?? "NULL"): set \($0.mend) in its [mariadbd] section and restart it"
                 }
-                grants(control, role) { done(settings + $0) }
+                grants(control, privileges(server, role)) { done(settings + $0) }
             }
         }
     }
 
-    private static func grants(_ control: ControlConnection, _ role: Role, _ done: @escaping @LoopActor ([String]) -> Void) {
+    /// The global privileges that the node's own statements need.
+    private static func privileges(_ server: ServerSupport, _ role: Role) -> [String] {
+        var needed = ["SELECT", "RELOAD", "PROCESS", "SUPER", "REPLICATION SLAVE", "BINLOG MONITOR", "CONNECTION ADMIN", "READ_ONLY ADMIN"]
+        if !server.superIncludesAdministration { needed += ["BINLOG ADMIN", "REPLICATION MASTER ADMIN"] }
+        return needed + (role == .slave ? ["REPLICATION SLAVE ADMIN", "SLAVE MONITOR"] : [])
+    }
+
+    private static func grants(_ control: ControlConnection, _ needed: [String], _ done: @escaping @LoopActor ([String]) -> Void) {
         control.query("SHOW GRANTS") { result in
             switch result {
             case .failure(let error): done(["its grants can't be read: \(error)"])
             case .success(let found):
-                let text = found.rows.compactMap { $0.first ?? nil }.filter { $0.contains(" ON *.* ") }.joined(separator: "\n").uppercased()
-                if text.contains("ALL PRIVILEGES") { return done([]) }
-                var needed = ["SELECT", "RELOAD", "PROCESS", "SUPER", "REPLICATION SLAVE", "BINLOG MONITOR", "CONNECTION ADMIN", "READ_ONLY ADMIN"]
-                if role == .slave { needed += ["REPLICATION SLAVE ADMIN", "SLAVE MONITOR"] }
-                done(needed.filter { !text.contains($0) }.map { "the node's account lacks \($0): GRANT \($0) ON *.* TO it" })
+                let lists = found.rows.compactMap { $0.first ?? nil }.compactMap { grant in
+                    grant.firstRange(of: " ON *.* ").map { grant[..<$0.lowerBound].trimmingPrefix("GRANT ") }
+                }
+                let granted = Set(lists.flatMap { $0.split(separator: ", ") }.map(String.init))
+                if granted.contains("ALL PRIVILEGES") { return done([]) }
+                done(needed.filter { !granted.contains($0) }.map { "the node's account lacks \($0): GRANT \($0) ON *.* TO it" })
             }
         }
     }

@@ -1,6 +1,8 @@
 import ClusterModel
 import EventLoop
 import MariaDBConnector
+import NodeConfig
+import NodeLogging
 import Sessions
 
 extension Node {
@@ -9,6 +11,10 @@ extension Node {
         let opening = role == .master ? [] : [MemoryTables.openEach]
         control.queries(["SET SESSION sql_log_bin=0"] + OutcomeTable.definitions + OutcomeTable.grants + opening) { [self] result in
             control.query("SET SESSION sql_log_bin=1") { [self] after in
+                ownTablesTrouble = nil
+                if case .failure(let error) = result, error.isAccessDenied, settings.database.mode == .external {
+                    return lacksOwnTables(error, done)
+                }
                 do {
                     _ = try result.get()
                     _ = try after.get()
@@ -19,4 +25,20 @@ extension Node {
             }
         }
     }
+}
+
+extension Node {
+    /// A master serves without its own tables, and only transaction ids do not work. A slave needs them to apply the log.
+    fileprivate func lacksOwnTables(_ error: DatabaseError, _ done: @escaping @LoopActor (String?) -> Void) {
+        let advice = "GRANT ALL ON ddbnode.* TO the node's account WITH GRANT OPTION, and restart the node"
+        guard role == .master else { return failed?("the node cannot create its own tables in the external database (\(error)): \(advice)") ?? () }
+        log.warning("the node cannot create its own tables, so transaction ids do not work", ["why": "\(error)", "do": advice])
+        ownTablesTrouble = "This node cannot create its own tables, so transaction ids do not work: \(advice)."
+        done(nil)
+    }
+}
+
+extension DatabaseError {
+    /// ER_DBACCESS_DENIED_ERROR, ER_TABLEACCESS_DENIED_ERROR, ER_COLUMNACCESS_DENIED_ERROR
+    fileprivate var isAccessDenied: Bool { [1044, 1142, 1143].contains(number) }
 }

@@ -270,6 +270,7 @@ package final class LocalSession {
         if error.refusesWrites(isClients: inTransaction || service.role == .master && pinned != nil) {
             return refusedForRole(stream, connection, statement)
         }
+        service.common.noteError(error)
         guard error.lostConnection else {
             stream.fail(error.number == DatabaseError.unknownTable ? statement.ofUnknownTable ?? error.reply : error.reply)
             let (held, before) = (hold, database)

@@ -111,6 +111,7 @@ extension LocalSession {
         case .failed(let error) where error.lostConnection && !stream.hasWritten && (error.number == Self.neverSent || mayRepeat(statement.what)):
             unsent.append(statement)
         case .failed(let error):
+            service.common.noteError(error)
             stream.fail(error.lostConnection ? .lostLocally(error, hadState: false) : error.reply)
             statement.done(false)
         }

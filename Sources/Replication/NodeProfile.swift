@@ -1,0 +1,92 @@
+/// The version of the protocol between nodes.
+///
+/// A node states the range that it speaks in its hello, and a link uses the newest version that both ends have. A format that all
+/// members must read may be used only when the cluster's version, the lowest of all members, has reached it.
+package struct ProtocolVersion: Comparable, Hashable, Sendable {
+    package let number: UInt8
+
+    package init(_ number: UInt8) { self.number = number }
+
+    /// Release 0.1.0 at commit 0543cd3. It states no version.
+    package static let initial: ProtocolVersion = ProtocolVersion(1)
+    /// Release 0.2.0 adds the `profile` frame.
+    package static let profiles: ProtocolVersion = ProtocolVersion(2)
+
+    /// The range that this release speaks.
+    package static let oldest: ProtocolVersion = initial
+    package static let newest: ProtocolVersion = profiles
+
+    package static func < (a: ProtocolVersion, b: ProtocolVersion) -> Bool { a.number < b.number }
+}
+
+extension Frame.Hello {
+    private static let randomBytes = 32
+
+    /// The random bytes, followed by this release's versions. Version 1 takes the whole for a nonce, and the proof covers it.
+    package static func nonce(_ random: [UInt8]) -> [UInt8] { random + [ProtocolVersion.newest.number, ProtocolVersion.oldest.number] }
+
+    /// The protocol versions that the sender speaks.
+    package var versions: (oldest: ProtocolVersion, newest: ProtocolVersion) {
+        guard nonce.count >= Self.randomBytes + 2 else { return (.initial, .initial) }
+        return (ProtocolVersion(nonce[Self.randomBytes + 1]), ProtocolVersion(nonce[Self.randomBytes]))
+    }
+}
+
+/// What the two ends of a link report about themselves: before the slave is admitted, and again whenever it changes.
+///
+/// It travels as rows of name and value. A reader ignores names that it does not know, so a later release can add some.
+package struct NodeProfile: Equatable, Sendable {
+    private static let layoutPrefix = "layout."
+    private static let problemCharactersMax = 4000
+
+    /// The newest version that the sender speaks.
+    package var version: ProtocolVersion = .newest
+    /// A master's only: the newest version that every member is known to speak.
+    package var clusterVersion: ProtocolVersion?
+    /// The server settings that must be equal on all nodes, by name. It is empty until the sender's database has been up.
+    package var layout: [String: String] = [:]
+    /// Sentences for `health`; nil if nothing is wrong. A slave reports its own problems, a master those of the whole cluster.
+    package var problem: String?
+
+    package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
+        (self.layout, self.clusterVersion) = (layout, clusterVersion)
+        self.problem = problem.map { String($0.prefix(Self.problemCharactersMax)) }
+    }
+
+    init(rows: [[String?]]) {
+        for row in rows {
+            guard row.count == 2, let name = row[0], let value = row[1] else { continue }
+            switch name {
+            case "protocol": version = UInt8(value).map(ProtocolVersion.init) ?? .profiles
+            case "protocol.cluster": clusterVersion = UInt8(value).map(ProtocolVersion.init)
+            case "problem": problem = value
+            default: if name.hasPrefix(Self.layoutPrefix) { layout[String(name.dropFirst(Self.layoutPrefix.count))] = value }
+            }
+        }
+    }
+
+    var rows: [[String?]] {
+        let fixed: [[String?]] = [
+            ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", problem],
+        ]
+        return fixed.filter { $0[1] != nil } + layout.sorted { $0.key < $1.key }.map { [Self.layoutPrefix + $0.key, $0.value] }
+    }
+
+    /// Why a master with this profile must refuse that slave; nil if their layouts agree as far as both are known.
+    func refusal(of slave: NodeProfile) -> LinkRefusal? {
+        let differences = layout.sorted { $0.key < $1.key }.compactMap { name, value in
+            slave.layout[name].flatMap { $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master" }
+        }
+        guard !differences.isEmpty else { return nil }
+        let advice = "give the slave's server the master's settings, and empty its data directory if its files were created with others"
+        return LinkRefusal(.incompatible, "\(differences.joined(separator: ", ")); \(advice)")
+    }
+}
+
+extension LinkRefusal {
+    /// For a node of a build before 0543cd3, such as 92cd3bd. Such a build knows this reason code, so it logs the message too.
+    static let earlyRelease: LinkRefusal = LinkRefusal(
+        .badFrame,
+        "one of these two nodes runs a ddbnode build older than 0543cd3, which cannot be in a cluster with later releases: "
+            + "stop all nodes, upgrade all of them, and start them again (Docs/Operations.md, \"Upgrading ddbnode\")")
+}
