@@ -267,6 +267,12 @@ let package = Package(
                 "NodeLogging",
                 "Verifying", "ClusterModel", "EventLoop", "TestSupport",
             ]),
+        .testTarget(
+            name: "CompatibilityTests",
+            dependencies: [
+                "ClusterModel", "EventLoop", "Failover", "MariaDBConnector", "NodeConfig", "NodeStorage", "Peering", "Replication", "Sessions",
+                "Telemetry", "Verification",
+            ], exclude: ["Golden"], swiftSettings: settings),
         tests("TLSTests", ["TLS", "EventLoop"]),
         tests("MySQLFrontEndTests", ["MySQLFrontEnd", "LineProtocol", "MySQLProtocol"]),
         tests("NodeRuntimeTests", ["NodeRuntime", "ClusterModel"]),

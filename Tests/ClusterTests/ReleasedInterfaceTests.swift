@@ -1,0 +1,42 @@
+import Testing
+
+extension WholeClusters {
+    /// The interfaces of 0543cd3, as its golden files list them.
+    @Suite struct ReleasedInterfaces {
+        private func golden(_ name: String) throws -> [String] {
+            let tests = #filePath.split(separator: "/").dropLast(2).map { "/\($0)" }.joined()
+            return try #require(Processes.text(ofFile: "\(tests)/CompatibilityTests/Golden/0543cd3/\(name)")).split(separator: "\n").map(String.init)
+        }
+
+        @Test func `every flag is offered`() throws {
+            for line in try golden("flags.txt") {
+                let words = line.split(separator: " ")
+                let help = Processes.shell("\(NodeProcess.binary) \(words.dropLast().joined()) --help").output
+                #expect(help.matches(of: /--[a-z-]+/).contains { $0.0 == words.last }, "\(line)")
+            }
+        }
+
+        @Test func `every command, status field, metric and route is offered`() throws {
+            try Cluster.run(slaves: 1, NodeProcess.web) { cluster in
+                try cluster.master.connect().ok("CREATE DATABASE d")
+                for (role, node) in [("master", cluster.master), ("slave", cluster.slave(1))] {
+                    try waitUntil("it is well") { try node.status("health").hasPrefix("All is well") }
+                    let fields = try node.connect().ok(".status").rows.compactMap { $0[0] }
+                    #expect(Set(try golden("status-\(role).txt")).subtracting(fields) == [])
+                    let metrics = node.http("/metrics").body.matches(of: /# TYPE (.*)/).map { String($0.1) }
+                    #expect(Set(try golden("metrics-\(role).txt")).subtracting(metrics) == [])
+                }
+                let commands = try cluster.master.connect().ok(".help").rows.compactMap { $0[0]?.split(separator: " ").first.map(String.init) }
+                #expect(Set(try golden("commands.txt")).subtracting(commands) == [])
+                // A method that no route takes does nothing, and the refusal lists the route's methods.
+                for route in try golden("routes.txt").map({ $0.split(separator: " ") }) {
+                    let answer = cluster.master.http(String(route[1]), "-X DELETE")
+                    #expect(answer.status == 405 && answer.body.contains(route[0]), "\(route)")
+                }
+                let version = "ddbnode \(try cluster.master.status("version")) (\(try cluster.master.status("commit")))\n"
+                #expect(Processes.shell("\(NodeProcess.binary) --version").output == version)
+                try waitUntil("the nodes agree on the protocol") { try cluster.slave(1).status("protocol.cluster") == "2" }
+            }
+        }
+    }
+}
