@@ -11,7 +11,7 @@ package enum OptionCheck {
     package static func errors(in settings: [ServerSetting], program: String?) throws(ServerProblem) -> [String] {
         let program = try ProgramSearch.server(named: program)
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
-        var template = Array("\(parent)/ddbnode-check-XXXXXX".utf8CString)
+        var template = Array("\(parent)/ddbnode-check-\(String(repeating: "X", count: 6))".utf8CString)
         guard let directory = mkdtemp(&template).map({ String(cString: $0) }) else {
             throw .system(trying: "create a directory in", path: parent, code: errno)
         }

@@ -61,7 +61,7 @@ extension SettingKey {
             "A file with the secret that other nodes may still have, while it is being changed."),
         SettingKey(
             "tls.nodes", \.tls.nodes, .choice,
-            "Where nodes have a secret they encrypt what they say to each other. `require`: all must; `prefer`: those of earlier versions, which can't, are let in, for an upgrade."
+            "Where nodes have a secret they encrypt what they say to each other. `require`: all must; `prefer`: nodes that connect without TLS are let in too."
         ),
         SettingKey(
             "tls.clients", \.tls.clients, .choice, reloadable: true,

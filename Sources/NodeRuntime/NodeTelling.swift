@@ -36,7 +36,7 @@ extension Node {
         rows += [
             ["tls", encryptionWords], ["authentication", authenticationWords], ["guessing", clients.logins.words],
             ["clients", "\(clients.common.clients)"], ["clients.max", "\(settings.limits.connectionsMax)"],
-            ["pool.in_use", "\(clients.common.pool.inUse)"], ["pool.idle", "\(clients.common.pool.idle)"],
+            ["pool.in_use", "\(clients.common.poolUsage.inUse)"], ["pool.idle", "\(clients.common.poolUsage.idle)"],
             ["pool.waiting", "\(clients.common.pool.waiting)"],
             ["pool.max", "\(settings.pool.connectionsMax)"],
             ["health", health],

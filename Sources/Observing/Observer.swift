@@ -77,7 +77,7 @@ package import Telemetry
     }
 
     private func measure() -> NodeMetrics {
-        let (settings, pool) = (context.settings, host.clients.common.pool)
+        let (settings, pool) = (context.settings, host.clients.common.poolUsage)
         var metrics = NodeMetrics()
         (metrics.cluster, metrics.node, metrics.measures, metrics.startedMs) = (settings.cluster.name, host.report, context.measures, startedMs)
         metrics.loops = host.clients.meters.map { ($0.name, $0.meter.measures) }

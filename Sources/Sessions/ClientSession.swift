@@ -351,7 +351,9 @@ package final class ClientSession: TurnEndWork {
         // Not before: the rest of a transaction must not run without the id that this one had.
         if isKilled(what) { return answer(.interrupted) }
         if initialAutocommit.switchesOff(before: sql, what, form) { switchAutocommitOff() }
-        if what.facts.contains(.listsVariables) { replies.endpoints = EndpointFilter(service, isBinary: !form.isText) }
+        if what.facts.contains(.listsVariables) {
+            replies.endpoints = EndpointFilter(service.node.endpoints, database: service.database?.target?.endpoint, isBinary: !form.isText)
+        }
         if let target = what.killTarget {
             // What else than a number it names the session may know alone. It is soft there, too.
             return target.isEmpty ? runHere(Array("KILL SOFT ".utf8) + sql[target.lowerBound...], what) : kill(sql[target])

@@ -22,6 +22,8 @@ package final class ClientsInCommon: Sendable {
     private let shortages = Mutex(Shortages())
     private let lastSession = Atomic<UInt64>(0)
     private let metDamage = Atomic<Bool>(false)
+    /// Connections that sessions retain only for the diagnostics of their last statement.
+    private let retained = Atomic<Int>(0)
     let loops: Int
     private let arriving = Atomic<Int>(0)
     private let places = Mutex(Places())
@@ -130,6 +132,16 @@ package final class ClientsInCommon: Sendable {
 
     var requestBytes: Int { requests.load(ordering: .relaxed) }
     func count(requestBytes change: Int) { if change != 0 { requests.wrappingAdd(change, ordering: .relaxed) } }
+
+    // MARK: Connections
+
+    func count(retainedConnections change: Int) { if change != 0 { retained.wrappingAdd(change, ordering: .relaxed) } }
+
+    /// The pool as operators see it. A retained connection counts as idle, because any session that lacks one can have it.
+    package var poolUsage: (inUse: Int, idle: Int, waiting: Int) {
+        let (inUse, retained) = (pool.inUse, retained.load(ordering: .relaxed))
+        return (max(0, inUse - retained), pool.idle + min(inUse, retained), pool.waiting)
+    }
 
     // MARK: Damaged tables
 

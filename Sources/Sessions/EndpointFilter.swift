@@ -13,9 +13,9 @@ struct EndpointFilter {
     private let isBinary: Bool
     var columns: [ColumnDefinition] = []
 
-    init(_ service: ClientService, isBinary: Bool) {
-        (endpoints, self.isBinary) = (service.node.endpoints, isBinary)
-        databaseSocket = if case .socket(let path)? = service.database?.target?.endpoint { Array(path.utf8) } else { nil }
+    init(_ endpoints: EndpointVariables, database: DatabaseEndpoint?, isBinary: Bool) {
+        (self.endpoints, self.isBinary) = (endpoints, isBinary)
+        databaseSocket = if case .socket(let path)? = database { Array(path.utf8) } else { nil }
     }
 
     /// The row's new payload; nil if it stays as it is.

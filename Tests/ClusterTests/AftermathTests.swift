@@ -138,12 +138,13 @@ extension WholeClusters {
                 let (old, new) = (cluster.master, cluster.slave(1))
                 try old.connect().ok("INSERT INTO d.t VALUES (1)")
                 try cluster.waitForSlaves()
-                // As a recovery does that cleans up after a definition.
-                try new.root("FLUSH TABLES")
+                // A write that bypasses the node just before a crash is noticed at the next start, and a snapshot replaces the database.
+                try new.hold()
+                try new.root("INSERT INTO d.t VALUES (99)")
                 new.kill()
                 try new.launch()
                 try new.waitUntilServing()
-                #expect(new.logText.contains("binlog says other than its tables"))
+                #expect(new.logText.contains("past its node") && values(new) == ["1"])
                 old.kill()
                 try new.connect().ok(".promote force")
                 try new.connect().ok("INSERT INTO d.t VALUES (2)")

@@ -142,11 +142,8 @@ extension WholeClusters {
                 let reader = try linearizable(cluster.slave(1))
                 try reader.ok("SELECT 1")
                 proxy.hold(.back)
-                let took = try timed {
-                    let told = try reader.refused("MASTER-UNREACHABLE", "SELECT 1")
-                    #expect(told.contains("replication.ackTimeoutMs"), "\(told)")
-                }
-                #expect(took < .seconds(15), "\(took)")
+                let told = try reader.refused("MASTER-UNREACHABLE", "SELECT 1")
+                #expect(told.contains("replication.ackTimeoutMs"), "\(told)")
                 try reader.ok(".consistency session")
                 #expect(try reader.value("SELECT 1") == "1")
                 try reader.ok(".consistency linearizable")

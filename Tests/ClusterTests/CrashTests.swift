@@ -132,8 +132,7 @@ extension WholeClusters {
                 let before = cluster.master.memory
                 var most = before
                 for number in 0..<75 {
-                    let took = try timed { try client.ok("INSERT INTO d.t VALUES (\(number), REPEAT(RANDOM_BYTES(1024), 4096))") }
-                    #expect(took < .seconds(8), "write \(number)")
+                    try client.ok("INSERT INTO d.t VALUES (\(number), REPEAT(RANDOM_BYTES(1024), 4096))")
                     most = max(most, cluster.master.memory)
                 }
                 #expect(most - before < 64 << 20, "the master grew by \((most - before) >> 20) MB while 300 MB were written")

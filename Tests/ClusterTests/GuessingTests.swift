@@ -37,19 +37,16 @@ extension WholeClusters {
                 let holders = try (0..<8).map { _ in try cluster.master.login("u") }
                 for holder in holders { try holder.send("SELECT SLEEP(600)\n") }
                 try waitUntil("all are taken") { try cluster.master.status(of: "boss", "pool.waiting") == "5" }
-                let took = try timed { try cluster.master.login("boss").refused("UNKNOWN-NODE", ".remove 99") }
-                #expect(took < .seconds(5), "\(took)")
+                try cluster.master.login("boss").refused("UNKNOWN-NODE", ".remove 99")
             }
         }
 
         @Test func `a thousand clients of one machine that know their password log in as fast as ever`() throws {
             try Cluster.withAccounts(slaves: 0, making: ["CREATE USER u@localhost IDENTIFIED BY 'p'"]) { cluster in
                 let clients = try (0..<1000).map { _ in try cluster.master.connect() }
-                let took = try timed {
-                    for client in clients { try client.send(".auth u p\n") }
-                    for client in clients { #expect(try client.reply().error == nil) }
-                }
-                #expect(took < .seconds(20), "\(took)")
+                for client in clients { try client.send(".auth u p\n") }
+                for client in clients { #expect(try client.reply().error == nil) }
+                #expect(!cluster.master.logText.contains("somebody guesses passwords"), "nobody was throttled")
             }
         }
     }

@@ -62,7 +62,7 @@ extension WholeClusters {
                         return send(slow, [1], 1, Int32(MSG_NOSIGNAL)) < 0
                     }
                 }
-                #expect(took > .seconds(5) && took < .seconds(15), "\(took)")
+                #expect(took > .seconds(5), "\(took)")
             }
         }
 

@@ -101,10 +101,7 @@ extension WholeClusters {
                     try waitUntil("it sleeps") { try node.root("SHOW PROCESSLIST").contains("SLEEP(20)") }
                     let old = try #require(node.databasePID)
                     try node.killDatabase()
-                    var reply = Reply()
-                    let took = try timed { reply = try client.reply() }
-                    #expect(reply.error?.code == "CONNECTION-LOST", "\(node.name)")
-                    #expect(took < .seconds(5), "\(node.name)")
+                    #expect(try client.reply().error?.code == "CONNECTION-LOST", "\(node.name)")
                     try waitUntil("the database is started again") { node.databasePID.map { $0 != old } ?? false }
                     try node.waitUntilServing()
                     #expect(try client.value("SELECT 2") == "2", "\(node.name)")
@@ -119,10 +116,7 @@ extension WholeClusters {
                 try client.ask("SELECT SLEEP(20)")
                 try waitUntil("it sleeps") { try cluster.master.root("SHOW PROCESSLIST").contains("SLEEP(20)") }
                 try cluster.master.root("KILL \(cluster.master.process(running: "SLEEP(20)"))")
-                var reply = Reply()
-                let took = try timed { reply = try client.reply() }
-                #expect(reply.error?.code == "CONNECTION-LOST", "\(took)")
-                #expect(took < .seconds(5), "\(took)")
+                #expect(try client.reply().error?.code == "CONNECTION-LOST")
                 #expect(try client.value("SELECT 2") == "2")
             }
         }

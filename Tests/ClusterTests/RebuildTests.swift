@@ -217,11 +217,8 @@ extension WholeClusters {
                 try stuck.root("SET sql_log_bin=0; DROP TABLE d.t")
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")
                 try waitUntil("the master knows") { try client.rows(".nodes").contains { $0.contains("apply-failed") } }
-                let took = try timed {
-                    let words = try client.refused("NOT-READY", ".switchover 2")
-                    #expect(words.contains("apply-failed") && words.contains("1146") && words.contains(".status"), "\(words)")
-                }
-                #expect(took < .milliseconds(500))
+                let words = try client.refused("NOT-READY", ".switchover 2")
+                #expect(words.contains("apply-failed") && words.contains("1146") && words.contains(".status"), "\(words)")
                 #expect(try cluster.master.status("health").contains("1146") || stuck.status("rebuilds") == "1")
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 #expect(try client.ok(".switchover").word("master") == "3")

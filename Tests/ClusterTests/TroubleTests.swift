@@ -27,7 +27,7 @@ extension WholeClusters {
                 let words = port == silent ? "no answer yet from the master" : "no link to the master; trying again"
                 // The database comes first, which takes a while on a busy machine.
                 try waitUntil("it looks for its master", within: 30) { (try? node.status("database")) == "up" }
-                try waitUntil("it says what it tries", within: 2.5) { count(words, node) > 0 && node.logText.contains("127.0.0.1:\(port)") }
+                try waitUntil("it says what it tries") { count(words, node) > 0 && node.logText.contains("127.0.0.1:\(port)") }
                 guard port != silent else { continue }
                 sleep(10)
                 #expect((2...6).contains(count(words, node)), "\(node.logText)")
@@ -41,7 +41,7 @@ extension WholeClusters {
                 "master", ["database": #"{"mode": "external", "socket": "\#(cluster.root)/nowhere", "user": "u", "password": "p"}"#])
             try node.launch()
             try waitUntil("it listens") { node.logText.contains("msg=listening") }
-            try waitUntil("it says so", within: 2) { count("no connection to the database; trying again", node) > 0 }
+            try waitUntil("it says so") { count("no connection to the database; trying again", node) > 0 }
             sleep(5)
             #expect((2...4).contains(count("no connection to the database", node)), "\(node.logText)")
         }

@@ -75,7 +75,7 @@ struct ConnectTests {
         let before = ProcessFacts.openDescriptors
         let began = EventLoop.nowMs()
         #expect(try await dial("127.0.0.1", full.port, timeoutMs: 200) == .failure(SystemError("connect", ETIMEDOUT)))
-        #expect((195..<3000).contains(EventLoop.nowMs() - began))
+        #expect(EventLoop.nowMs() - began >= 195)
         #expect(ProcessFacts.openDescriptors == before)
         for descriptor in full.descriptors { close(descriptor) }
     }

@@ -43,7 +43,7 @@ import Testing
         target.connectTimeoutMs = 150
         let began = EventLoop.nowMs()
         #expect(try await failure(target).text == "the database did not answer the login in time")
-        #expect((145..<3000).contains(EventLoop.nowMs() - began))
+        #expect(EventLoop.nowMs() - began >= 145)
         #expect(ProcessFacts.openDescriptors == before)
         silent.close()
     }

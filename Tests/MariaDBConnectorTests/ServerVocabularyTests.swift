@@ -22,6 +22,19 @@ import Testing
         try await connection.end()
     }
 
+    @Test func `every global variable that can be set is classified`() async throws {
+        let connection = try await open(server.target())
+        let rows = try await connection.run("SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE READ_ONLY = 'NO'").text
+        #expect(rows.count > 400)
+        #expect(rows.compactMap { $0[0] }.filter { !GlobalVariables.isClassified($0) } == [], "add them to GlobalVariables or SystemVariable")
+        try await connection.end()
+    }
+
+    @Test func `the node's own queries return all rows, or fail`() async throws {
+        #expect(try await server.sql("SELECT seq FROM test.seq_1_to_1500").rows.count == 1500)
+        await #expect(throws: DatabaseError.self) { try await server.sql("SELECT REPEAT('x', 1 << 20) FROM test.seq_1_to_129") }
+    }
+
     @Test func `every function of the server is known for whether it gives the same on every node`() async throws {
         let connection = try await open(server.target())
         let rows = try await connection.run("SELECT LOWER(FUNCTION) FROM information_schema.SQL_FUNCTIONS").text

@@ -19,7 +19,8 @@ import Testing
 
     @Test func `the table of the documentation is the list of the keys`() throws {
         let expected = SettingKey.all.map(row)
-        let written = try text("Docs/Configuration.md").split(separator: "\n").filter { $0.hasPrefix("| `") }.map(String.init)
+        let written = try text("Docs/Configuration.md").split(separator: "\n").map(String.init)
+            .filter { $0.hasPrefix("| `") && $0.split(separator: " | ").count > 2 }
         #expect(written == expected, "the table should be:\n\(expected.joined(separator: "\n"))")
     }
 

@@ -168,7 +168,7 @@ import Testing
             "replication.binlogBytesMax", "replication.binlogKeepMs", "failover.mode", "failover.clientWaitMs", "failover.mayLoseWrites",
             "failover.databaseTimeoutMs", "mysql.multiStatements", "tls.clients", "tls.certificate", "tls.key", "tls.authorities", "tls.revocations",
             "tls.operators", "tls.version", "tls.ciphers", "tls.groups", "log.auditBytesMax", "cluster.secret", "cluster.secretFile",
-            "cluster.formerSecretFile", "log.slowMs",
+            "cluster.formerSecretFile", "log.slowMs", "http.tags",
         ]
         for key in SettingKey.all {
             let section = String(key.path.prefix { $0 != "." })

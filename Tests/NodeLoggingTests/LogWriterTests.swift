@@ -35,9 +35,8 @@ import Testing
         let pipe = try Pipe()
         let writer = LogWriter(pipe.write)
         let count = 10_000
-        let began = ContinuousClock.now
+        // Nothing reads the pipe yet, so a writer that waited would never return.
         for number in 0..<count { writer.write(line(number) + "\n") }
-        #expect(ContinuousClock.now - began < .seconds(5), "nobody waits for the reader")
         let text = Collected()
         // Written when there is room again, before anything else.
         try await until("the lines that were kept") {
@@ -75,9 +74,8 @@ import Testing
         writer.flush()
         #expect(String(decoding: pipe.taken(), as: UTF8.self) == "why\n")
         for number in 0..<1000 { writer.write(line(number) + "\n") }
-        let began = ContinuousClock.now
+        // Nothing reads the pipe, so a flush without a deadline would never return.
         writer.flush(milliseconds: 50)
-        #expect(ContinuousClock.now - began < .seconds(5))
         // What is blocked ends with the reader.
         close(pipe.read)
         writer.flush()

@@ -24,6 +24,17 @@ import Testing
         return places
     }
 
+    @Test func `a transaction beyond 4 GiB ends at the right offset when its events have no end positions`() {
+        var places = places()
+        event(162, end: 1000).withUnsafeBytes { places.passed($0) }
+        // The header of a rows event of 1 GiB.
+        var rows = event(23, end: 0)
+        rows.replaceSubrange(9..<13, with: [0, 0, 0, 0x40])
+        for _ in 0..<9 { rows.withUnsafeBytes { places.passed($0) } }
+        end(1, at: (1 << 30) + 1019, &places)
+        #expect(places.release(upTo: position(1))?.offset == (9 << 30) + 1019)
+    }
+
     private func end(_ sequence: Int, at offset: UInt32, _ places: inout CommitPlaces) {
         event(16, end: offset).withUnsafeBytes { places.passed($0) }
         places.waits(position(sequence))

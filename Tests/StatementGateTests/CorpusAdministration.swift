@@ -72,8 +72,7 @@ extension Corpus {
         SET session_track_schema = 0
         SET GLOBAL expire_logs_days = 1
         SET GLOBAL log_bin_trust_function_creators = 1
-        SET transaction_read_only = 0
-        SET @@session.tx_read_only = 0
+        SET GLOBAL tx_read_only = 0
         SET GLOBAL innodb_flush_log_at_trx_commit = 0
         SET GLOBAL general_log_file = '/tmp/x'
         SET GLOBAL slow_query_log_file = '/tmp/x'

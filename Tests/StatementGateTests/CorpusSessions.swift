@@ -62,6 +62,8 @@ extension Corpus {
         SET @`x y` = 1
         SET @x = (SELECT MAX(a) FROM t)
         SET @x = 'SET GLOBAL read_only = 0'
+        SET transaction_read_only = 0
+        SET @@session.tx_read_only = 0
         SET sql_mode = 'ANSI_QUOTES'
         SET SESSION sql_mode = ''
         SET LOCAL time_zone = '+00:00'

@@ -212,3 +212,13 @@ tests:
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: info}
             exp_annotations: {summary: "The last row of .status names something to look at."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_disk_low{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeDiskLow, eval_time: 10m10s}
+      - alertname: DdbnodeDiskLow
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The disk of the node's data directory is nearly full."}

@@ -31,6 +31,11 @@ groups:
         for: 10s
         labels: {severity: warning}
         annotations: {summary: "The node's database is down, hangs, or has a full disk."}
+      - alert: DdbnodeDiskLow
+        expr: ddbnode_disk_low == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations: {summary: "The disk of the node's data directory is nearly full."}
       - alert: DdbnodeDatabaseCrashed
         expr: increase(ddbnode_database_crashes_total[1m]) > 0
         labels: {severity: warning}

@@ -66,8 +66,12 @@ package final class LocalSession {
     var nextRead: ((_ isWelcome: (Classification) -> Bool) -> LocalStatement?)?
     /// The last statement, where that ran on a shared connection: what it left to ask about is gone.
     var lastShared: LocalStatement?
+    /// A text session's last statement, if it was a plain read. It can run again if the client asks about it after the connection is gone.
+    var lastRead: LocalStatement?
     /// Where the last statement left warnings or an error.
-    var withMessages: MariaDBConnection?
+    var withMessages: MariaDBConnection? {
+        didSet { service.common.count(retainedConnections: (withMessages == nil ? 0 : 1) - (oldValue == nil ? 0 : 1)) }
+    }
     var leftMessages = false
     /// The session asks about the statement before: it shares no connections.
     var asksAfterwards = false
@@ -109,6 +113,9 @@ package final class LocalSession {
     }
 
     func runAsSession(_ statement: LocalStatement) {
+        if !statement.what.facts.contains(.readsDiagnostics) {
+            lastRead = pinned == nil && !keepsConnection && statement.what.isPlainRead ? statement.detached : nil
+        }
         if let pinned { return prepare(pinned, statement) }
         if isBoundToLogin { return refuse(statement, .loginLost) }
         if begins(by: statement) { return }
@@ -146,8 +153,9 @@ package final class LocalSession {
         let isOthers = pinned == nil && connection.lastUser != number
         if isOthers || pinned == nil && connection.connectionID != recent, facts.contains(.readsDiagnostics), hasRun {
             giveBack(connection)
-            return refuse(statement, .diagnosticsGone)
+            return lastRead.map { repeatShared($0, then: statement) } ?? refuse(statement, .diagnosticsGone)
         }
+        if facts.contains(.readsDiagnostics) { lastRead = nil }
         guard pinned == nil, mustBeNew(connection, for: facts, isOthers: isOthers) else { return enterDatabase(connection, statement) }
         connection.renew { [weak self] result in
             self?.stepped(result, connection, statement) { self?.enterDatabase(connection, statement) }

@@ -17,7 +17,7 @@ extension LocalSession {
         let heard = replies
         replies = UnheardReplies()
         var again = LocalStatement(last.sql, last.what) { [self] success in
-            replies = heard
+            (replies, lastRead) = (heard, nil)
             // An error of the database's can be asked for, too.
             if success || refusal == nil { run(question) } else { refuse(question, .diagnosticsGone) }
         }
@@ -40,9 +40,7 @@ extension LocalSession {
             for statement in statements { refuse(statement, PoolWords.reply(error)) }
         }
         job = started
-        let last = together[together.count - 1]
-        lastShared = LocalStatement(last.sql, last.what) { _ in }
-        lastShared?.form = last.form
+        lastShared = together.last?.detached
         hasRun = true
         service.lanes.run(started, account: login, database: database)
     }
@@ -115,5 +113,14 @@ extension LocalSession {
             stream.fail(error.lostConnection ? .lostLocally(error, hadState: false) : error.reply)
             statement.done(false)
         }
+    }
+}
+
+extension LocalStatement {
+    /// A copy that holds on to no caller.
+    var detached: LocalStatement {
+        var copy = LocalStatement(sql, what) { _ in }
+        copy.form = form
+        return copy
     }
 }

@@ -72,6 +72,19 @@ final class Driver {
     /// As the last reply says.
     var isInTransaction: Bool { mysql.pointee.server_status & UInt32(SERVER_STATUS_IN_TRANS) != 0 }
 
+    var isAutocommit: Bool { mysql.pointee.server_status & UInt32(SERVER_STATUS_AUTOCOMMIT) != 0 }
+    /// The collation that the greeting named.
+    var serverCollation: UInt32 { mysql.pointee.server_language }
+
+    func ping() throws(DriverError) { guard mysql_ping(mysql) == 0 else { throw Self.error(of: mysql) } }
+
+    /// A string literal, escaped by the status flags as drivers do it.
+    func literal(_ text: String) -> String {
+        var escaped = [CChar](repeating: 0, count: 2 * text.utf8.count + 1)
+        let count = mysql_real_escape_string(mysql, &escaped, text, UInt(text.utf8.count))
+        return "'" + String(decoding: escaped.prefix(Int(count)).map { UInt8(bitPattern: $0) }, as: UTF8.self) + "'"
+    }
+
     // MARK: Text
 
     /// The rows of all results, their fields between `|`; NULL is `-`.

@@ -34,6 +34,7 @@ final class NodeProcess: ReachedDatabase {
     deinit { kill() }
 
     static let binary: String = {
+        if let chosen = getenv("DDBNODE") { return String(cString: chosen) }
         // The test bundle lies in the folder of the products; the executable that runs it may be swift's own helper.
         let bundle = CommandLine.arguments.first { $0.hasSuffix(".xctest") }.map { String($0[..<($0.lastIndex(of: "/") ?? $0.startIndex)]) }
         let beside = realpath("/proc/self/exe", nil).map { path in
