@@ -5,32 +5,54 @@ source "$(dirname "$0")/common.sh"
 
 usage() {
     cat <<TEXT
-usage: scripts/test.sh [tier ...]
+usage: scripts/test.sh [--all] [--server 11.8] [tier ...]
 
-  lint      format and style of the sources
-  pure      the machines, parsers and tables: no process, no clock
+The default tiers:
+  lint      swift format, shellcheck, ruff and mypy
+  pure      the machines, parsers, tables and golden files: no process, no clock
   database  event loop, connector, journal, relay endpoint and private server, on real sockets and mariadbd processes
   cluster   whole clusters of real processes: replication, kills, the protocol
   faults    scripts/faults.sh, short: a cluster under faults, and a check of all that clients were told
+
+--all adds:
   suite     scripts/suite.sh, short: some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers   scripts/compatibility.sh, short: some tests of Python's frameworks and of MariaDB's client library, through nodes and straight at a server
   capture   scripts/capture.sh: nothing can be read in the traffic of a busy cluster; needs root
+  benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
+  upgrade   scripts/upgrade.sh: the data directories of released commits, and a rolling upgrade under writes
+  options   scripts/options.sh: each common mariadbd option works on a cluster or is refused
+  11.8      the database and cluster tiers on MariaDB 11.8, in a Debian 13 root; needs root
+  release   the cluster tier on the release binary
   watching  scripts/monitoring.sh, short: Prometheus, a browser and HAProxy through a slave's lag and a failover
   fuzz      scripts/fuzz.sh, a minute each: the parsers of what comes from outside
-  benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
 
-Without a tier: all of them, two at a time. --help: this text.
+--server 11.8 runs the database and cluster tiers, or the one that is named, on MariaDB 11.8. --help prints this text.
 TEXT
 }
 
-pure='ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|LineProtocolTests|ReplicationTests|FailoverTests|VerificationTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
+pure='CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|LineProtocolTests|ReplicationTests|FailoverTests|VerificationTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
 database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|NodeStorageTests|PeeringTests|SnapshotsTests|FollowingTests|LeadingTests|SessionsTests|NodeRuntimeTests'
+
+# Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
+lint_scripts() {
+    local tools=.build/lint-tools shell python
+    mapfile -t shell < <(find scripts -name '*.sh' | grep -vxFf scripts/lint-exempt.txt)
+    mapfile -t python < <(find scripts Tests -name '*.py' | grep -vxFf scripts/lint-exempt.txt)
+    if [ ! -x $tools/bin/mypy ]; then
+        python3 -m venv $tools && $tools/bin/pip install --quiet --disable-pip-version-check 'ruff>=0.8,<1' 'mypy>=1.13,<3' ||
+            fail "ruff and mypy could not be installed with pip"
+    fi
+    shellcheck --external-sources "${shell[@]}"
+    $tools/bin/ruff check --quiet --no-cache --line-length 150 --select E,F,W,I,B,UP "${python[@]}"
+    $tools/bin/mypy --strict --no-error-summary --cache-dir $tools/cache "${python[@]}"
+}
 
 lint() {
     say "== lint"
     swift format lint --strict --recursive --parallel Sources Benchmarks Campaign Fuzz Simulator Suite Tests Package.swift
     local script
     for script in scripts/*.sh scripts/benchmark/*.sh scripts/test/* .ci/run; do bash -n "$script"; done
+    lint_scripts
     # Of 100.
     systemd-analyze security --offline=true --threshold=20 scripts/systemd/ddbnode.service >/dev/null || fail "the service is not confined as it should be"
 }
@@ -45,18 +67,31 @@ build() {
     DDBNODE_STRICT=1 swift build "${lean[@]}" --build-tests >/dev/null
 }
 
-# Servers of several suites at once would starve each other on few cores, so those of a tier run one after another.
+# Runs the tests that match a filter, one after another. Further arguments are a command that runs the test program.
 run() {
     say "== $1"
-    local log=.build/test-$1.log status=0
-    # Without the lock, which whoever tests holds to the end: nothing is built meanwhile.
-    DDBNODE_STRICT=1 swift test "${lean[@]}" --skip-build --ignore-lock --no-parallel --filter "$2" 2>&1 | tee "$log" |
+    local name=$1 filter=$2 log=.build/test-$1.log status=0
+    shift 2
+    "$@" "$root"/.build/debug/*PackageTests.xctest --testing-library swift-testing --no-parallel --filter "$filter" 2>&1 | tee "$log" |
         grep --line-buffered -E '^(✔ Suite|✔ Test run|✘)|error:' || status=${PIPESTATUS[0]}
-    [ $status -eq 0 ] || fail "tier $1 failed; all it printed is in $log"
+    [ $status -eq 0 ] || fail "tier $name failed; all it printed is in $log"
 }
 
-# Each node has a database of its own: their files are made once.
-cluster() { DDBNODE_DATABASES=$databases PATH=$root/scripts/test:$PATH run "$@"; }
+# A third of the cluster tier. Each node has a database of its own, and their files are made once for each server version.
+cluster() {
+    local thirds=('^ClusterTests\.WholeClusters/[A-F]' '^ClusterTests\.WholeClusters/[G-R]' '^ClusterTests\.(WholeClusters/[^A-R]|(?!WholeClusters))')
+    local name=$1 files=$databases/${1%-*}
+    shift
+    mkdir -p "$files"
+    DDBNODE_DATABASES=$files PATH=$root/scripts/test:$PATH run "$name" "${thirds[${name##*-}-1]}" "$@"
+}
+
+# A script that prints a report, which is shown in part.
+report() {
+    say "== $1"
+    DDBNODE=$root/.build/debug/ddbnode "scripts/$1.sh" >".build/test-$1.log" || fail "tier $1 failed; its report is in .build/test-$1.log"
+    tail -n "$2" ".build/test-$1.log"
+}
 
 # The program as the other tiers test it; what it measures does not matter here.
 benchmark() {
@@ -99,9 +134,13 @@ watching() {
 
 part() {
     case $1 in
-        cluster-1) cluster "$1" '^ClusterTests\.WholeClusters/[A-Q]' ;;
-        cluster-2) cluster "$1" '^ClusterTests\.(WholeClusters/[^A-Q]|(?!WholeClusters))' ;;
+        cluster-?) cluster "$1" env -u DDBNODE ;;
+        release-?) cluster "$1" env DDBNODE="$binary" ;;
+        11.8-cluster-?) cluster "$1" scripts/debian13.sh env -u DDBNODE ;;
+        11.8-database) run "$1" "^($database)\\." scripts/debian13.sh ;;
         pure | database) run "$1" "^(${!1})\\." ;;
+        upgrade) report upgrade 4 ;;
+        options) report options 1 ;;
         fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc))) ;;
         *) "$1" ;;
     esac
@@ -149,16 +188,34 @@ in_memory() {
 }
 
 cd "$root"
-all='lint pure database cluster faults suite drivers capture watching fuzz benchmark'
-tiers=${*:-$all}
+default='lint pure database cluster faults'
+all="$default suite drivers capture benchmark upgrade options 11.8 release watching fuzz"
+misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
+tiers= server=
+while [ $# -gt 0 ]; do
+    case $1 in
+        -h | --help) usage; exit 0 ;;
+        --all) tiers+=" $all" ;;
+        --server) [ "${2:-}" = 11.8 ] || misused "--server takes 11.8; without it, the tests use the installed server"; server=11.8-; shift ;;
+        *) [[ " $all " == *" $1 "* ]] || misused "there is no tier $1"; tiers+=" $1" ;;
+    esac
+    shift
+done
+if [ -n "$server" ]; then
+    for tier in ${tiers:=database cluster}; do [[ $tier == database || $tier == cluster ]] || misused "--server applies to database and cluster"; done
+fi
+tiers=${tiers:-$default}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
-if wants --help || wants -h; then usage; exit 0; fi
-for tier in $tiers; do [[ " $all " == *" $tier "* ]] || { usage >&2; exit 2; }; done
 # The longest first.
 parts=()
-for name in cluster-1 cluster-2 database drivers faults pure suite benchmark capture; do ! wants "${name%-*}" || parts+=("$name"); done
+if wants cluster; then parts+=("$server"cluster-{1,2,3}); fi
+if wants database; then parts+=("$server"database); fi
+for name in faults pure upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
+if wants 11.8; then parts+=(11.8-cluster-{1,2,3} 11.8-database); fi
+if wants release; then parts+=(release-{1,2,3}); fi
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
 packages+=(tmux systemd procps curl)
+if wants lint; then packages+=(shellcheck python3-venv); fi
 # Before any server runs: these bring MariaDB's service, which is not to be set up beside them.
 if wants suite || wants drivers; then packages+=(mariadb-test mariadb-test-data); fi
 install_packages
@@ -169,11 +226,13 @@ passed=() failed=() databases=$(mktemp -d)
 trap 'end_children $$; rm -rf "$databases"' EXIT
 if wants lint; then lint; passed+=(lint); fi
 if [ ${#parts[@]} -gt 0 ] || wants watching; then build; fi
+if wants release; then build_release; fi
+if wants 11.8 || [ -n "$server" ]; then scripts/debian13.sh mariadbd --version; fi
 # In the time that the others leave; what goes wrong is told when it is its turn.
 if wants fuzz; then chrt --idle 0 scripts/fuzz.sh --build >/dev/null 2>&1 & fi
 # They wait for timeouts much of the time.
 for name in "${parts[@]}"; do
-    leave_running 1
+    leave_running 2
     begin "$name"
 done
 leave_running 0

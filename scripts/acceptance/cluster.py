@@ -1,0 +1,170 @@
+"""Clusters on loopback whose nodes each have their own binary and configuration."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import signal
+import socket
+import subprocess
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from typing import Any
+
+ROOT = Path(__file__).resolve().parents[2]
+# A node also uses its port plus 100 and plus 200. The range is below those of the other tests.
+PORTS = iter([port for _ in range(50) for port in range(3400 + os.getpid() % 8 * 300, 3500 + os.getpid() % 8 * 300)])
+
+
+class CheckError(Exception):
+    """A check failed, or a node refused a request."""
+
+
+def require(condition: object, message: str) -> None:
+    if not condition:
+        raise CheckError(message)
+
+
+def wait(what: str, condition: Callable[[], object], seconds: float = 90) -> None:
+    """Waits for the condition. A refused request or a refused connection counts as false."""
+    deadline, last = time.monotonic() + seconds, ""
+    while True:
+        try:
+            if condition():
+                return
+        except (CheckError, OSError) as error:
+            last = f" ({error})"
+        require(time.monotonic() < deadline, f"not within {seconds} s: {what}{last}")
+        time.sleep(0.1)
+
+
+def free_port() -> int:
+    for port in PORTS:
+        with contextlib.suppress(OSError):
+            for offset in (0, 100, 200):
+                with socket.socket() as probe:
+                    probe.bind(("127.0.0.1", port + offset))
+            return port
+    raise CheckError("no port is free")
+
+
+class Node:
+    def __init__(self, home: Path, number: int, binary: str, master: Node | None, settings: dict[str, Any]) -> None:
+        self.number, self.binary, self.port = number, binary, free_port()
+        self.data, self.log = home / f"node{number}", home / f"node{number}.log"
+        role = {"role": "slave", "master": f"127.0.0.1:{master.port}"} if master else {"role": "master"}
+        self.settings: dict[str, Any] = {**role, "id": number, "listen": f"127.0.0.1:{self.port}", "data": str(self.data), **settings}
+        self.process: subprocess.Popen[bytes] | None = None
+
+    def start(self) -> Node:
+        file = self.data.with_suffix(".json")
+        file.write_text(json.dumps(self.settings))
+        file.chmod(0o600)
+        with self.log.open("ab") as log:
+            command = [self.binary, "--config", str(file), "--no-console"]
+            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        return self
+
+    @property
+    def is_running(self) -> bool:
+        return self.process is not None and self.process.poll() is None
+
+    def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
+        if self.process is not None and self.is_running:
+            self.process.send_signal(how)
+            self.process.wait(120)
+
+    def run(self, *requests: str) -> list[list[str]]:
+        """Sends the requests on one connection of the text protocol, and returns the rows of the last reply."""
+        rows: list[list[str]] = []
+        with socket.create_connection(("127.0.0.1", self.port), timeout=60) as connection, connection.makefile(errors="replace") as replies:
+            for request in requests:
+                connection.sendall(request.encode() + b"\n")
+                rows, line = [], replies.readline()
+                if line.startswith("ROWS"):
+                    while (line := replies.readline()) and not line.startswith("\\. "):
+                        rows.append(line.rstrip("\n").split("\t"))
+                require(line and not line.startswith(("ERR", "\\. ERR")), f"node {self.number}: {request[:80]}: {line.strip() or 'no reply'}")
+        return rows
+
+    def run_by_driver(self, sql: str) -> str:
+        command = ["mariadb", "--no-defaults", "--skip-ssl", "-h127.0.0.1", f"-P{self.port + 100}", "-uapp", "-Ne", sql]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
+        require(result.returncode == 0, f"node {self.number}: {sql[:80]}: {result.stderr.strip()}")
+        return result.stdout.strip()
+
+    def status(self) -> dict[str, str]:
+        return {row[0]: row[1] for row in self.run(".status")}
+
+    def wait_until_serving(self) -> Node:
+        wait(f"node {self.number} serves", lambda: not self.is_running or self.run("SELECT 1"))
+        require(self.is_running, f"node {self.number} ended: {self.log.read_text(errors='replace')[-400:]}")
+        return self
+
+    def took_snapshot(self) -> bool:
+        return "receiving a snapshot" in self.log.read_text(errors="replace")
+
+
+class Cluster:
+    def __init__(self, home: Path, settings: dict[str, Any]) -> None:
+        self.home, self.settings = home, settings
+        self.nodes: list[Node] = []
+
+    def add(self, binary: str, by_snapshot: bool = False) -> Node:
+        """Starts another node. The first one founds the cluster."""
+        settings = {**self.settings, **({"replication": {"snapshotAfterTransactions": 0}} if by_snapshot else {})}
+        node = Node(self.home, len(self.nodes) + 1, binary, self.master() if self.nodes else None, settings)
+        self.nodes.append(node)
+        node.start().wait_until_serving()
+        require(not by_snapshot or node.took_snapshot(), f"node {node.number} took no snapshot")
+        return node
+
+    def master(self) -> Node:
+        found: list[Node] = []
+
+        def find() -> bool:
+            found[:] = [node for node in self.nodes if node.is_running and node.status()["role"] == "master"]
+            return len(found) == 1 and bool(found[0].run("SELECT 1"))
+
+        wait("one node is master", find)
+        return found[0]
+
+    def wait_until_well(self) -> None:
+        def check() -> bool:
+            for node in self.nodes:
+                status = node.status()
+                require(status["health"].startswith("All is well"), f"node {node.number}: {status['health']}")
+                require(status["members"].count("voter") == len(self.nodes), f"node {node.number}: {status['members']}")
+            return True
+
+        wait("all is well", check)
+
+    def verify(self, binary: str) -> None:
+        command = [binary, "verify", f"127.0.0.1:{self.master().port}"]
+        result = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
+        require(result.returncode == 0, f"verify: {(result.stdout + result.stderr).strip()[-400:]}")
+
+    def problems(self) -> str:
+        """The last warnings and errors in the nodes' logs."""
+        lines = []
+        for node in self.nodes:
+            found = [line for line in node.log.read_text(errors="replace").splitlines() if "level=error" in line or "level=warning" in line]
+            lines += [f"  node {node.number}: {line[:400]}" for line in found[-4:]]
+        return "\n".join(lines)
+
+
+@contextlib.contextmanager
+def cluster(settings: dict[str, Any]) -> Iterator[Cluster]:
+    """An empty cluster in a temporary directory. Its nodes end with the block, and a failure quotes their logs."""
+    with tempfile.TemporaryDirectory(prefix="ddbaccept-", ignore_cleanup_errors=True) as home:
+        nodes = Cluster(Path(home), settings)
+        try:
+            yield nodes
+        except (CheckError, OSError, subprocess.TimeoutExpired) as error:
+            raise CheckError(f"{error}\n{nodes.problems()}") from error
+        finally:
+            for node in nodes.nodes:
+                node.stop(signal.SIGKILL)

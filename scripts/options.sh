@@ -1,0 +1,11 @@
+#!/usr/bin/env bash
+# Checks that each common mariadbd option either works on a cluster or is refused by check-config.
+set -euo pipefail
+# shellcheck source=scripts/common.sh
+source "$(dirname "$0")/common.sh"
+
+case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/scripts/acceptance/options.py" --help ;; esac
+packages+=(python3)
+install_packages >&2
+if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release >&2; fi
+DDBNODE=$binary exec python3 -B "$root/scripts/acceptance/options.py" "$@"
