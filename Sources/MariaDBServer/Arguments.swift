@@ -29,10 +29,18 @@ enum Arguments {
         ] + extra.filter(\.shapesFiles).flatMap(\.arguments) + asRoot()
     }
 
+    /// The defaults for the character set and the collation. mariadbd refuses a pair that does not match, so each follows the operator's other one.
+    static func characterSetDefaults(for extra: [ServerSetting]) -> [String] {
+        let collation = extra.last { $0.plainName == "collation_server" }?.value.lowercased()
+        let ofCollation = collation.map { String($0.prefix { $0 != "_" }) }.flatMap { $0 == "uca1400" ? nil : $0 }
+        let characterSet = extra.last { $0.plainName == "character_set_server" }?.value.lowercased() ?? ofCollation ?? "utf8mb4"
+        return ["--character-set-server=\(characterSet)"] + (characterSet == "utf8mb4" ? ["--collation-server=utf8mb4_general_ci"] : [])
+    }
+
     /// What an operator may set otherwise.
     private static func tunable(_ options: PrivateServerOptions) -> [String] {
-        [
-            "--character-set-server=utf8mb4", "--collation-server=utf8mb4_general_ci", "--default-storage-engine=InnoDB",
+        characterSetDefaults(for: options.extra) + [
+            "--default-storage-engine=InnoDB",
             "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
             // One thread applies, as MariaDB does by itself. Four take twice the CPU for small transactions and reach half the speed, since each
             // is handed over between them.

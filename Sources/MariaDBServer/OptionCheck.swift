@@ -18,7 +18,8 @@ package enum OptionCheck {
         defer { try? System.removeTree(directory) }
         let log = try ServerLog(path: directory + "/log")
         let help = PipeEnd(try System.call("open", "/dev/null") { open("/dev/null", O_WRONLY | O_CLOEXEC) })
-        let arguments = ["--no-defaults"] + settings.flatMap(\.arguments) + ["--datadir=\(directory)", "--verbose", "--help"]
+        let options = Arguments.characterSetDefaults(for: settings) + settings.flatMap(\.arguments)
+        let arguments = ["--no-defaults"] + options + ["--datadir=\(directory)", "--verbose", "--help"]
         let child = try ChildProcess(program, arguments, in: directory, output: help.descriptor, log: log)
         help.close()
         guard child.wait(stop: nil, untilMs: System.monotonicMs() + timeoutMs) == .exit else {

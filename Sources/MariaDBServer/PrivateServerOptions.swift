@@ -15,12 +15,12 @@ package struct ServerSetting: Sendable, Equatable {
     private static let switches: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
     /// These options determine the format of the data files, so the files must be created with them.
     private static let fileFormat: Set<String> = [
-        "innodb_page_size", "innodb_data_file_path", "innodb_undo_tablespaces", "innodb_checksum_algorithm", "aria_block_size",
+        "innodb_page_size", "innodb_data_file_path", "innodb_undo_tablespaces", "innodb_checksum_algorithm",
         "lower_case_table_names",
     ]
 
     /// The name with underscores and without the `loose` prefix.
-    private var plainName: String { String(name.replacing("-", with: "_").trimmingPrefix("loose_")) }
+    var plainName: String { String(name.replacing("-", with: "_").trimmingPrefix("loose_")) }
 
     var shapesFiles: Bool { Self.fileFormat.contains(plainName) }
 

@@ -59,6 +59,10 @@ package enum OptionRules {
         Rule(
             "innodb_data_file_path", allows: { !$0.contains("/") && !$0.contains("RAW") },
             "snapshots need all database files in one directory: give file names without a path, and set data to the volume you want"),
+        Rule(
+            "aria_block_size", allows: { ["8192", "8K"].contains($0) },
+            "mariadb-backup, which takes the snapshots, reads only the default block size: remove this option, and move existing Aria tables by a dump"
+        ),
         Rule("tmpdir", "temporary files are in <data>/mariadb.tmp: set data to a volume with enough space, or innodb_tmpdir for ALTER TABLE"),
         Rule("log_error log_basename pid_file", "the node manages these files: the error log is <data>/mariadb.log"),
         Rule("user chroot", "the database runs as the node's user: set User= in the systemd unit"),

@@ -24,7 +24,9 @@ extension ClientSession {
     }
 
     private func slaveVerdict(_ read: Result<Classification, Unsorted>) -> GateDecision {
-        decide(read, role: .slave, options: service.gateOptions(of: local.account, in: local.database), session: local.shape, master: service.masterWords)
+        decide(
+            read, role: .slave, options: service.gateOptions(of: local.account, in: local.database), session: local.shape, master: service.masterWords
+        )
     }
 }
 

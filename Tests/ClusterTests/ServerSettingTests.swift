@@ -49,6 +49,17 @@ extension WholeClusters {
             }
         }
 
+        @Test(arguments: [
+            (#""character_set_server": "latin1""#, "latin1_swedish_ci"), (#""collation_server": "latin1_bin""#, "latin1_bin"),
+            (#""collation_server": "utf8mb4_unicode_ci""#, "utf8mb4_unicode_ci"),
+        ])
+        func `a character set needs no collation beside it, nor a collation a character set`(option: String, collation: String) throws {
+            try Cluster.run(slaves: 0, databaseOptions(option)) { cluster in
+                let found = try cluster.master.root("SELECT @@GLOBAL.collation_server")
+                #expect(found == collation)
+            }
+        }
+
         @Test func `the variables that name an endpoint name the node's`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 for node in cluster.nodes {
@@ -128,7 +139,9 @@ extension WholeClusters {
                         for other in cluster.nodes {
                             for sql in ["INSERT INTO d.t VALUES ('o', 99)", "SELECT 1"] { try other.connect().ok(sql) }
                         }
-                        #expect(try client.value(question) == answer, "\(node.name): \(statement)")
+                        // This retires all pooled connections.
+                        try cluster.master.connect().ok("CREATE OR REPLACE USER someone")
+                        #expect(try client.run(question).rows == [[answer]], "\(node.name): \(statement)")
                     }
                 }
             }

@@ -26,7 +26,10 @@ extension WholeClusters {
                 let (a, b) = (try node.connect(), try node.connect())
                 try a.ok("SELECT 1/0")
                 #expect(try b.rows("SHOW WARNINGS") == [])
-                #expect(try a.run("SHOW WARNINGS").error != nil, "they are gone, and it hears so")
+                #expect(try a.rows("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
+                try a.ok("INSERT IGNORE INTO d.t (v) VALUES (1/0)")
+                try b.ok("SELECT 1")
+                try a.refused("DIAGNOSTICS-GONE", "SHOW WARNINGS")
             }
         }
 

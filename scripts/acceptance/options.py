@@ -21,8 +21,8 @@ Option = tuple[str, str]
 GROUP_SIZE_MAX = 190
 SCHEMA = [
     "CREATE DATABASE Shop",
-    "CREATE TABLE Shop.Orders (id INT AUTO_INCREMENT PRIMARY KEY, who VARCHAR(40), body TEXT, KEY (who)) ENGINE=InnoDB",
-    "CREATE TABLE Shop.notes (id INT PRIMARY KEY, body VARCHAR(100), FULLTEXT (body))",
+    "CREATE TABLE Shop.Orders (id INT AUTO_INCREMENT PRIMARY KEY, who VARCHAR(40), note TEXT, KEY (who)) ENGINE=InnoDB",
+    "CREATE TABLE Shop.notes (id INT PRIMARY KEY, note VARCHAR(100), FULLTEXT (note))",
     "CREATE TABLE Shop.cache (id INT PRIMARY KEY) ENGINE=MEMORY",
     "CREATE VIEW Shop.names AS SELECT who FROM Shop.Orders",
     "CREATE USER clerk@localhost IDENTIFIED BY 'secret'",
@@ -59,7 +59,7 @@ def exercise(binary: str, options: list[Option]) -> None:
         def write() -> None:
             nonlocal written
             for node in filter(lambda node: node.is_running, nodes.nodes):
-                insert = "INSERT INTO Shop.Orders (who, body) VALUES ('{}', REPEAT('x', 3000))"
+                insert = "INSERT INTO Shop.Orders (who, note) VALUES ('{}', REPEAT('x', 3000))"
                 node.run(insert.format("text"), f".id write-{written}", insert.format("id"))
                 node.run_by_driver(f"{insert.format('driver')}; COMMIT")
                 written += 3

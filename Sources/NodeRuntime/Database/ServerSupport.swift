@@ -3,7 +3,7 @@ struct ServerSupport {
     /// The series that the test suite runs on.
     static let testedSeries: [String] = ["10.11", "11.8"]
     /// These settings determine how names and files are laid out. A snapshot or a statement of a node with other values would not work.
-    private static let fileLayout = ["innodb_page_size", "innodb_data_file_path", "aria_block_size"]
+    private static let fileLayout = ["innodb_page_size", "innodb_data_file_path"]
     private static let others = ["version", "lower_case_table_names", "sql_mode", "binlog_storage_engine", "innodb_log_archive"]
 
     /// Rows of name and value. The server omits the variables that it does not have.

@@ -23,7 +23,8 @@ extension LocalSession {
 
     /// The connection that the statement asks about; nil: there is none, or it may not be used for that any more.
     func takeAsked(by statement: LocalStatement) -> MariaDBConnection? {
-        guard let connection = withMessages, connection.isOpen, statement.asksForMessagesAlone || service.pool.isCurrent(connection) else {
+        let needsNoPrivilege = withMessages != nil && (statement.asksForMessagesAlone || statement.asksForCountAlone)
+        guard let connection = withMessages, connection.isOpen, needsNoPrivilege || service.pool.isCurrent(connection) else {
             letGoOfMessages()
             return nil
         }
@@ -33,6 +34,12 @@ extension LocalSession {
 }
 
 extension LocalStatement {
+    /// It reads one count of the statement before, and no table.
+    fileprivate var asksForCountAlone: Bool {
+        guard sql.count < 40 else { return false }
+        let words = String(decoding: sql, as: UTF8.self).uppercased().split { $0.isWhitespace || $0 == ";" }
+        return words.count == 2 && words[0] == "SELECT" && ["ROW_COUNT()", "FOUND_ROWS()", "@@WARNING_COUNT", "@@ERROR_COUNT"].contains(words[1])
+    }
     /// It tells nothing but what the one before left.
     var asksForMessagesAlone: Bool {
         what.statementCount == 1 && ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))

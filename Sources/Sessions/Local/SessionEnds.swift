@@ -47,7 +47,7 @@ extension LocalSession {
         (hasRun, hasWritten) = (false, false)
         service.pool.renewIdle(leftBy: number)
         recent = nil
-        lastShared = nil
+        (lastShared, lastRead) = (nil, nil)
         asksAfterwards = false
     }
 
