@@ -15,23 +15,25 @@ The default tiers:
   faults    scripts/faults.sh, short: a cluster under faults, and a check of all that clients were told
 
 --all adds:
+  long      the slowest suites of cluster tests: limits, leaks, privileges, damaged files, slow links, monitoring, verify
   suite     scripts/suite.sh, short: some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers   scripts/compatibility.sh, short: some tests of Python's frameworks and of MariaDB's client library, through nodes and straight at a server
   capture   scripts/capture.sh: nothing can be read in the traffic of a busy cluster; needs root
   benchmark some of scripts/benchmark.sh, too short for figures: that it runs to its end and no answer is missing or wrong
   upgrade   scripts/upgrade.sh: the data directories of released commits, and a rolling upgrade under writes
   options   scripts/options.sh: each common mariadbd option works on a cluster or is refused
-  11.8      the database and cluster tiers on MariaDB 11.8, in a Debian 13 root; needs root
-  release   the cluster tier on the release binary
+  11.8      the database, cluster and long tiers on MariaDB 11.8, in a Debian 13 root; needs root
+  release   the cluster and long tiers on the release binary
   watching  scripts/monitoring.sh, short: Prometheus, a browser and HAProxy through a slave's lag and a failover
   fuzz      scripts/fuzz.sh, a minute each: the parsers of what comes from outside
 
---server 11.8 runs the database and cluster tiers, or the one that is named, on MariaDB 11.8. --help prints this text.
+--server 11.8 runs the database tier and all cluster tests, or the one that is named, on MariaDB 11.8. --help prints this text.
 TEXT
 }
 
 pure='CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|LineProtocolTests|ReplicationTests|FailoverTests|VerificationTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
 database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|NodeStorageTests|PeeringTests|SnapshotsTests|FollowingTests|LeadingTests|SessionsTests|NodeRuntimeTests'
+long='Damages|Leaks|Limits|Rights|SlowLinks|Verifying|Watches'
 
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
 lint_scripts() {
@@ -72,16 +74,16 @@ run() {
     say "== $1"
     local name=$1 filter=$2 log=.build/test-$1.log status=0
     shift 2
-    "$@" "$root"/.build/debug/*PackageTests.xctest --testing-library swift-testing --no-parallel --filter "$filter" 2>&1 | tee "$log" |
+    NO_COLOR=1 "$@" "$root"/.build/debug/*PackageTests.xctest --testing-library swift-testing --no-parallel --filter "$filter" 2>&1 | tee "$log" |
         grep --line-buffered -E '^(✔ Suite|✔ Test run|✘)|error:' || status=${PIPESTATUS[0]}
     [ $status -eq 0 ] || fail "tier $name failed; all it printed is in $log"
 }
 
-# A third of the cluster tier. Each node has a database of its own, and their files are made once for each server version.
+# A third of the cluster tests whose suite matches a lookahead. Each node has a database of its own, and their files are made once for each server version.
 cluster() {
-    local thirds=('^ClusterTests\.WholeClusters/[A-F]' '^ClusterTests\.WholeClusters/[G-R]' '^ClusterTests\.(WholeClusters/[^A-R]|(?!WholeClusters))')
-    local name=$1 files=$databases/${1%-*}
-    shift
+    local name=$1 files=$databases/${1%-*} chosen="^ClusterTests\\.$2"
+    local thirds=("${chosen}WholeClusters/[A-F]" "${chosen}WholeClusters/[G-R]" "$chosen(WholeClusters/[^A-R]|(?!WholeClusters))")
+    shift 2
     mkdir -p "$files"
     DDBNODE_DATABASES=$files PATH=$root/scripts/test:$PATH run "$name" "${thirds[${name##*-}-1]}" "$@"
 }
@@ -134,9 +136,10 @@ watching() {
 
 part() {
     case $1 in
-        cluster-?) cluster "$1" env -u DDBNODE ;;
-        release-?) cluster "$1" env DDBNODE="$binary" ;;
-        11.8-cluster-?) cluster "$1" scripts/debian13.sh env -u DDBNODE ;;
+        cluster-?) cluster "$1" "(?!WholeClusters/($long)/)" env -u DDBNODE ;;
+        long-?) cluster "$1" "(?=WholeClusters/($long)/)" env -u DDBNODE ;;
+        release-?) cluster "$1" "" env DDBNODE="$binary" ;;
+        11.8-cluster-?) cluster "$1" "" scripts/debian13.sh env -u DDBNODE ;;
         11.8-database) run "$1" "^($database)\\." scripts/debian13.sh ;;
         pure | database) run "$1" "^(${!1})\\." ;;
         upgrade) report upgrade 4 ;;
@@ -189,7 +192,7 @@ in_memory() {
 
 cd "$root"
 default='lint pure database cluster faults'
-all="$default suite drivers capture benchmark upgrade options 11.8 release watching fuzz"
+all="$default long suite drivers capture benchmark upgrade options 11.8 release watching fuzz"
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server=
 while [ $# -gt 0 ]; do
@@ -209,6 +212,7 @@ wants() { [[ " $tiers " == *" $1 "* ]]; }
 # The longest first.
 parts=()
 if wants cluster; then parts+=("$server"cluster-{1,2,3}); fi
+if wants long; then parts+=(long-{1,2,3}); fi
 if wants database; then parts+=("$server"database); fi
 for name in faults pure upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
 if wants 11.8; then parts+=(11.8-cluster-{1,2,3} 11.8-database); fi

@@ -15,8 +15,8 @@ extension WholeClusters {
                     return client
                 }
                 // From another machine: at once.
-                let took = try timed { try Client(port: node.port, from: 2).ok(".auth u p") }
-                #expect(took < .seconds(3), "\(took)")
+                try Client(port: node.port, from: 2).ok(".auth u p")
+                #expect(try denied() - before < guessers.count, "it did not wait for a turn of each guesser")
                 // From the same one: in its turn.
                 try node.login("u").ok("SELECT 1")
                 let seconds = Double((ContinuousClock.now - began).components.seconds) + 1
@@ -26,8 +26,9 @@ extension WholeClusters {
                 #expect(told.contains("wrong passwords from 127.0.0.1"), "\(told)")
                 #expect(node.logText.contains("somebody guesses passwords"))
                 for client in guessers { client.close() }
-                let after = try timed { _ = try node.login("u") }
-                #expect(after < .seconds(3), "\(after)")
+                let atClose = try denied()
+                _ = try node.login("u")
+                #expect(try denied() - atClose < guessers.count, "the guesses of closed connections are dropped")
             }
         }
 

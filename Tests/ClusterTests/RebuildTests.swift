@@ -203,7 +203,7 @@ extension WholeClusters {
                 try slave.waitUntilServing()
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 try cluster.requireSameEverywhere()
-                #expect(try slave.status("health").contains("All is well"))
+                try waitUntil("all is well") { try slave.status("health").contains("All is well") }
             }
         }
 

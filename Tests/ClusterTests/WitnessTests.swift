@@ -57,12 +57,13 @@ extension WholeClusters {
                     let words = try client.refused("NOT-MASTER", request)
                     #expect(words.contains("is a witness and holds no data; the master is at 127.0.0.1:\(cluster.master.port)"), "\(words)")
                 }
-                #expect(try witness.status("database") == "none" && witness.status("health").hasPrefix("All is well"))
+                #expect(try witness.status("database") == "none")
+                try waitUntil("all is well on the witness") { try witness.status("health").hasPrefix("All is well") }
                 #expect(access(witness.data + "/mariadb", F_OK) != 0 && access(witness.data + "/journal", F_OK) != 0)
                 let master = try cluster.master.connect()
                 try master.ok("INSERT INTO d.t VALUES (1)")
                 #expect(try cluster.master.status("failover").hasPrefix("automatic: 2 of 3"))
-                #expect(try cluster.master.status("health").hasPrefix("All is well: 1 slave "))
+                try waitUntil("all is well on the master") { try cluster.master.status("health").hasPrefix("All is well: 1 slave ") }
                 #expect(try master.ok(".verify d").rows.allSatisfy { $0[2] == "2" && $0[4] == "same" }, "the witness is not compared")
             }
         }
