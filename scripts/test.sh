@@ -136,8 +136,8 @@ watching() {
 
 part() {
     case $1 in
-        cluster-?) cluster "$1" "(?!WholeClusters/($long)/)" env -u DDBNODE ;;
-        long-?) cluster "$1" "(?=WholeClusters/($long)/)" env -u DDBNODE ;;
+        cluster-?) cluster "$1" "(?!WholeClusters/($long)\b)" env -u DDBNODE ;;
+        long-?) cluster "$1" "(?=WholeClusters/($long)\b)" env -u DDBNODE ;;
         release-?) cluster "$1" "" env DDBNODE="$binary" ;;
         11.8-cluster-?) cluster "$1" "" scripts/debian13.sh env -u DDBNODE ;;
         11.8-database) run "$1" "^($database)\\." scripts/debian13.sh ;;

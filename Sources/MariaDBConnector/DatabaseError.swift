@@ -64,7 +64,10 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     /// No word of the server's on the account: it can't be reached, has too many connections (1040), or is shutting down (1053).
     ///
     /// That there is no TLS for one account says nothing of others.
-    var isUnreachable: Bool { (2000..<3000).contains(number) && number != CR_SSL_CONNECTION_ERROR || number == 1040 || number == 1053 }
+    var isUnreachable: Bool { (2000..<3000).contains(number) && number != CR_SSL_CONNECTION_ERROR || number == 1040 || number == 1053 || wasKilled }
+
+    /// ER_QUERY_INTERRUPTED or ER_CONNECTION_KILLED from the server, which says nothing about the account or its password.
+    private var wasKilled: Bool { number == 1317 || number == 1927 && message != Self.cannotRepeat.message }
 
     package var text: String { String(decoding: message, as: UTF8.self) }
     package var description: String { "\(number) (\(state)) \(text)" }
