@@ -171,7 +171,7 @@ package import Replication
     /// The newest protocol version that the slave speaks.
     var version: ProtocolVersion { link.slaveVersion }
 
-    /// What the slave reports about itself for `health`.
+    /// The problem that the slave reports for `health`.
     var problem: String? { link.slaveProfile?.problem }
 
     func tell(_ profile: NodeProfile) { if channel.isOpen, !channel.isFull { perform(link.profileChanged(to: profile)) } }

@@ -78,7 +78,7 @@ import Verifying
     private(set) var databaseVersion = "-"
     /// Where clients that speak MariaDB's own protocol are told to connect; nil: nowhere.
     var mysqlAddress: NodeAddress?
-    /// What the server variables such as `socket` and `port` say to clients.
+    /// The values that clients see for server variables such as `socket` and `port`.
     var endpoints = EndpointVariables()
     /// Where browsers are told to connect.
     var httpAddress: NodeAddress?

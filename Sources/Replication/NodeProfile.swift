@@ -32,7 +32,7 @@ extension Frame.Hello {
     }
 }
 
-/// What the two ends of a link report about themselves: before the slave is admitted, and again whenever it changes.
+/// A node's description of itself. Both ends of a link send theirs before the slave is admitted, and again whenever it changes.
 ///
 /// It travels as rows of name and value. A reader ignores names that it does not know, so a later release can add some.
 package struct NodeProfile: Equatable, Sendable {

@@ -17,7 +17,7 @@ package import MariaDBConnector
     private var isAnswered = true
     private var askedMs = 0
     private var isLooking = false
-    /// Of the fullest of the database's disks; nil until the database has been up.
+    /// The space on the fullest of the database's disks. It is nil until the database has been up.
     package private(set) var space: DiskSpace?
 
     /// Called every half second while the database is up, after the look.

@@ -8,7 +8,7 @@ import NodeStorage
 /// Only then does a replay of the log rebuild the database. Otherwise the earlier data is a base that an empty slave must receive by
 /// snapshot. A database without the record, such as an adopted one or one of release 0.1.0, counts as having a base.
 @LoopActor package struct LogOrigin {
-    /// What a database holds before its first logged transaction.
+    /// The contents of a database before its first logged transaction.
     package enum Contents {
         case nothing
         /// Accounts, empty databases, plugins or time zone tables, but no application tables.

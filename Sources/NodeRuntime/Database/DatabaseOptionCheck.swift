@@ -1,7 +1,7 @@
 import MariaDBServer
 package import NodeConfig
 
-/// What the installed mariadbd says about `database.options`.
+/// Checks `database.options` with the installed mariadbd.
 package enum DatabaseOptionCheck {
     case accepted
     case rejected([String])
