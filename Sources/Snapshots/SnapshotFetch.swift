@@ -89,7 +89,8 @@ import Replication
         switch event {
         case .ready: channel?.wantSnapshot(kind)
         case .snapshot(let step): took(step)
-        case .ended(let refusal) where refusal.reason == .noSnapshot && kind == .physical:
+        // A logical snapshot has no accounts, so it is the last resort. The master is the last donor.
+        case .ended(let refusal) where refusal.reason == .noSnapshot && kind == .physical && donor.role == .master:
             kind = .logical
             dial()
         case .ended(let refusal): if refusal.reason == .noSnapshot { end(.refused(refusal.words)) } else { fail(refusal.words) }

@@ -16,7 +16,7 @@ extension WholeClusters {
                 let load = try cluster.nodes.enumerated().map { number, node in try Writer(node, from: (number + 1) * 100_000) }
                 for next in [2, 1, 2] {
                     let reply = try cluster.waitForLeader().connect().ok(".switchover \(next)")
-                    #expect(reply.word("master") == "\(next)" && reply.word("took_ms").flatMap { Int($0) } != nil)
+                    #expect(reply.word("master") == "\(next)" && reply.word("took_ms").flatMap { Int($0) } ?? .max < 2000)
                     try waitUntil("node \(next) leads, and all follow") {
                         try cluster.waitForLeader() === cluster.nodes[next - 1]
                             && cluster.nodes.allSatisfy { try $0.connect().ok(".role").word("master") == "127.0.0.1:\(cluster.nodes[next - 1].port)" }
