@@ -10,7 +10,8 @@ extension ValueForm<[DatabaseOption]> {
                 for member in members where !member.value.content.isNull {
                     let name = String(member.name.map { $0 == "-" ? "_" : $0 })
                     let value = optionValue(member.value.content)
-                    let refused = refusal(ofName: name) ?? OptionRules.refusal(of: DatabaseOption(name: name, value: value ?? ""))
+                    let rule = OptionRules.refusal(of: DatabaseOption(name: name, value: value ?? ""))
+                    let refused = refusal(ofName: name) ?? (rule?.preventsStart == true ? rule?.advice : nil)
                     if let message = refused ?? refusal(ofRepeated: name, in: options) {
                         faults.append(Fault(name: member.name, place: member.place, message: message))
                     } else if let value {

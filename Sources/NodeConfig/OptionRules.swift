@@ -17,17 +17,31 @@ package enum OptionRules {
         }
     }
 
-    /// Why the option is refused and what to do instead; nil if it is allowed.
-    package static func refusal(of option: DatabaseOption) -> String? {
+    package struct Refusal: Equatable, Sendable {
+        /// The reason, and what to do instead.
+        package let advice: String
+        /// False for an option that 0.1.0 accepted: `check-config` refuses it, but a node starts with a warning.
+        package let preventsStart: Bool
+    }
+
+    /// Returns nil if the option is allowed.
+    package static func refusal(of option: DatabaseOption) -> Refusal? {
         let (name, value) = (option.name, option.value.uppercased())
         for prefix in ["loose_", "skip_", "disable_", "enable_", "maximum_", "autoset_"] where name.hasPrefix(prefix) {
             let isNegation = prefix == "skip_" || prefix == "disable_"
             let meant = isNegation ? (isOff(value) ? "ON" : "OFF") : value
             return refusal(of: DatabaseOption(name: String(name.dropFirst(prefix.count)), value: meant))
         }
-        guard !tuning.contains(name), let rule = rules.first(where: { $0.matches(name) }) else { return nil }
-        return rule.allows(value) ? nil : rule.advice
+        guard !tuning.contains(name), let rule = rules.first(where: { $0.matches(name) }), !rule.allows(value) else { return nil }
+        return Refusal(advice: rule.advice, preventsStart: !formerlyAccepted.contains(name))
     }
+
+    /// A node of 0.1.0 ran with these options, so a configuration that has them must still start.
+    private static let formerlyAccepted: Set<String> = [
+        "extra_max_connections", "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path",
+        "log_ddl_recovery", "log_tc", "innodb_data_file_path", "aria_block_size", "init_slave", "secure_timestamp", "completion_type",
+        "init_connect", "character_set_client_handshake", "encrypt_tmp_disk_tables", "encrypt_tmp_files", "aria_encrypt_tables",
+    ]
 
     private static func isOff(_ value: String) -> Bool { ["OFF", "FALSE", "0"].contains(value) }
 
@@ -122,6 +136,11 @@ package enum OptionRules {
 }
 
 extension DatabaseSettings {
+    /// One message for each option that `check-config` refuses although a node starts with it.
+    package var unsupportedOptions: [String] {
+        options.compactMap { option in OptionRules.refusal(of: option).map { "database.options.\(option.name): \($0.advice)" } }
+    }
+
     /// The value of an option, with or without the `loose` prefix.
     func option(_ name: String) -> String? { options.last { $0.name == name || $0.name == "loose_" + name }?.value }
 

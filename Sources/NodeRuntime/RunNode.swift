@@ -33,7 +33,7 @@ package func runNode(
 ) -> Never {
     Restart.prepare()
     let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
-    for warning in settings.warnings { log.warning(warning) }
+    for warning in settings.warnings + settings.database.unsupportedOptions { log.warning(warning) }
     // A core file would hold the cluster's secret, and what logs clients in.
     var noCore = rlimit(rlim_cur: 0, rlim_max: 0)
     if settings.authentication == .accounts || settings.cluster.secret != nil { setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore) }

@@ -19,6 +19,10 @@ struct CheckConfig: ParsableCommand {
 
     func run() throws {
         let settings = try loadSettings(file: file, flags: node.flags)
+        guard settings.database.unsupportedOptions.isEmpty else {
+            for problem in settings.database.unsupportedOptions { printError("\(file): \(problem)") }
+            throw ExitStatus.misuse
+        }
         switch DatabaseOptionCheck(settings.database) {
         case .accepted: break
         case .unchecked(let reason): printError("warning: database.options were not checked: \(reason)")

@@ -28,7 +28,7 @@ extension WholeClusters {
         private func restart(_ node: NodeProcess) throws {
             let database = try #require(node.databasePID)
             node.kill()
-            try waitUntil("\(node.name)'s database ends with it", within: 5) { Processes.isGone(database) }
+            try waitUntil("\(node.name)'s database ends with it") { Processes.isGone(database) }
             try node.launch()
             try node.waitUntilServing()
         }

@@ -67,6 +67,34 @@ extension WholeClusters {
             #expect(slave.logText.matches(of: /msg="receiving a snapshot" from/).count == 1)
         }
 
+        @Test func `a private slave takes a physical snapshot although the first donor is external`() throws {
+            try Cluster.run(slaves: 0) { cluster in
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (id INT PRIMARY KEY)", "INSERT INTO d.t VALUES (1)"] {
+                    try cluster.master.connect().ok(sql)
+                }
+                try cluster.master.root("CREATE USER app@localhost")
+                let server = try ExternalServer(cluster, "db", ExternalServer.right + ["--server-id=2"])
+                let external = try cluster.add("external", server.settings)
+                try external.launch()
+                try external.waitUntilServing(within: 120)
+                try cluster.waitForSlaves()
+                try cluster.master.purgeBinlog()
+                let slave = try cluster.add("slave")
+                try slave.launch()
+                try slave.waitUntilServing(within: 120)
+                let masterLog = cluster.master.logText
+                #expect(slave.logText.contains("the snapshot is in use") && !masterLog.contains("kind=logical"))
+                #expect(try slave.root("SELECT (SELECT COUNT(*) FROM d.t), COUNT(*) FROM mysql.user WHERE user = 'app'") == "1\t1")
+            }
+        }
+
+        @Test func `a node starts with an option that only check-config refuses`() throws {
+            try Cluster.run(slaves: 0, ["database": #"{"options": {"init_connect": "SET NAMES utf8mb4"}}"#]) { cluster in
+                try cluster.master.connect().ok("SELECT 1")
+                #expect(cluster.master.logText.contains("database.options.init_connect: sessions share database connections"))
+            }
+        }
+
         @Test func `the documented privileges are enough for an external master and slave`() throws {
             let cluster = try Cluster()
             defer { cluster.remove() }

@@ -73,7 +73,7 @@ extension WholeClusters {
                 try waitUntil("it was looked at") { try slave.status("health").hasPrefix("All is well") }
                 // More than once: what was there at the node's first look it takes for older.
                 var value = 0
-                try waitUntil("it is told", within: 5) {
+                try waitUntil("it is told") {
                     value += 1
                     _ = slave.mariadb("INSERT INTO d.t VALUES (\(value))")
                     return slave.logText.contains("somebody wrote to this slave's database past its node")

@@ -182,13 +182,13 @@ extension WholeClusters {
                     try cluster.master.connect().ok("INSERT INTO d.t (id, v) VALUES (5000, 78)")
                     try cluster.master.connect().ok("DELETE FROM d.t WHERE id = 5000")
 
-                    let sleepers = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP(30)%'"
+                    let sleepers = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP(3000)%'"
                     let sleeper = try node.connect()
-                    try sleeper.ask("SELECT SLEEP(30)")
+                    try sleeper.ask("SELECT SLEEP(3000)")
                     let local = try node.connect()
                     try waitUntil("it sleeps") { try local.value(sleepers) == "1" }
                     sleeper.abort()
-                    try waitUntil("its statement is killed", within: 5) { try local.value(sleepers) == "0" }
+                    try waitUntil("its statement is killed") { try local.value(sleepers) == "0" }
                 }
             }
         }

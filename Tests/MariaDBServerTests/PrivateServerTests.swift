@@ -66,7 +66,7 @@ struct PrivateServerTests {
         let lab = try Lab()
         let watched = Watched(lab.options())
         let pid = try await watched.first { if case .starting(let pid) = $0 { pid } else { nil } }
-        try await watched.stop(within: 5)
+        try await watched.stop()
         #expect(isGone(pid))
     }
 

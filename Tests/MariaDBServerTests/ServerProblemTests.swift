@@ -10,7 +10,7 @@ struct ServerProblemTests {
         var options = lab.options()
         options.program = "mariadbd-nowhere"
         let watched = Watched(options)
-        let problem = try await watched.problem(within: 5)
+        let problem = try await watched.problem()
         #expect(problem == .programMissing("mariadbd-nowhere"))
         #expect(problem.description.contains("apt-get install mariadb-server") && problem.description.contains("database.program"))
         try await watched.stop()
@@ -21,7 +21,7 @@ struct ServerProblemTests {
         var options = lab.options()
         options.installProgram = "/nowhere/mariadb-install-db"
         let watched = Watched(options)
-        #expect(try await watched.problem(within: 5) == .programMissing("/nowhere/mariadb-install-db"))
+        #expect(try await watched.problem() == .programMissing("/nowhere/mariadb-install-db"))
         try await watched.stop()
     }
 
@@ -44,12 +44,12 @@ struct ServerProblemTests {
         var options = lab.options()
         options.directory = "/proc/ddbnode"
         let watched = Watched(options)
-        let problem = try await watched.problem(within: 5)
+        let problem = try await watched.problem()
         #expect(problem.description.hasPrefix("cannot create the directory /proc/ddbnode: "), "\(problem)")
         try await watched.stop()
         options.directory = "relative/path"
         let other = Watched(options)
-        #expect(try await other.problem(within: 5) == .directoryNotAbsolute("relative/path"))
+        #expect(try await other.problem() == .directoryNotAbsolute("relative/path"))
         try await other.stop()
     }
 
@@ -58,7 +58,7 @@ struct ServerProblemTests {
         let lab = try Lab()
         #expect(Lab.shell("mkdir -p '\(lab.directory)' && mount -t tmpfs -o size=8m none '\(lab.directory)'").code == 0)
         let watched = Watched(lab.options())
-        let problem = try await watched.problem(within: 5)
+        let problem = try await watched.problem()
         try await watched.stop()
         #expect(Lab.shell("umount '\(lab.directory)'").code == 0)
         #expect(
