@@ -1,7 +1,9 @@
 // swift-tools-version: 6.2
 import PackageDescription
 
-// Warnings are errors where the project checks itself (scripts/test.sh sets this), not for whoever builds it with a later compiler.
+// The lists of imports below are the layer rules: ArchitectureTests fails on an import that is not listed here.
+
+/// scripts/test.sh makes warnings errors. A user's build, perhaps with a later compiler, does not.
 let strict = Context.environment["DDBNODE_STRICT"] == "1"
 
 let settings: [SwiftSetting] =
@@ -11,38 +13,257 @@ let settings: [SwiftSetting] =
         .enableUpcomingFeature("InferIsolatedConformances"),
         .enableUpcomingFeature("InternalImportsByDefault"),
         .enableUpcomingFeature("MemberImportVisibility"),
-        // Debug builds, which the tests run, keep these checks; they are 7 % of a statement's time in the node.
+        // These checks cost 7 % of a statement's time in the node. Debug builds, which the tests run, keep them.
         .unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release)),
     ] + (strict ? [.treatAllWarnings(as: .error)] : [])
 
-/// What the simulator executes. Thousands of simulated clusters are a test, which takes twenty times as long without the optimizer.
+/// The simulator runs thousands of clusters in a test, which takes twenty times as long without the optimizer.
 let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
-func target(_ name: String, _ dependencies: [Target.Dependency] = [], settings: [SwiftSetting] = settings) -> Target {
-    .target(name: name, dependencies: dependencies, swiftSettings: settings)
+let packages = [
+    "ArgumentParser": "swift-argument-parser", "DequeModule": "swift-collections", "HeapModule": "swift-collections", "Logging": "swift-log",
+]
+
+func dependencies(_ imports: [String]) -> [Target.Dependency] {
+    imports.map { name in packages[name].map { .product(name: name, package: $0) } ?? .target(name: name) }
 }
 
-func tests(_ name: String, _ dependencies: [Target.Dependency], resources: [Resource]? = nil) -> Target {
-    .testTarget(name: name, dependencies: dependencies, resources: resources, swiftSettings: settings)
+func name(_ path: String) -> String { String(path.reversed().prefix { $0 != "/" }.reversed()) }
+
+func module(
+    _ path: String, _ imports: [String], settings: [SwiftSetting] = settings, resources: [Resource]? = nil, plugins: [Target.PluginUsage]? = nil
+) -> Target {
+    .target(name: name(path), dependencies: dependencies(imports), path: path, resources: resources, swiftSettings: settings, plugins: plugins)
 }
 
-let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
-let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
-let log = Target.Dependency.product(name: "Logging", package: "swift-log")
-let argumentParser = Target.Dependency.product(name: "ArgumentParser", package: "swift-argument-parser")
+/// A pure module does no I/O and reads no clock. It imports only other pure modules.
+func pure(_ path: String, _ imports: [String], settings: [SwiftSetting] = settings) -> Target { module(path, imports, settings: settings) }
 
-/// Parsers under libFuzzer, which scripts/fuzz.sh builds: without its runtime this can't be linked.
-let fuzzed: [Target] =
-    Context.environment["DDBNODE_FUZZ"] == "1"
-    ? [
-        .executableTarget(
-            name: "fuzz",
-            dependencies: [
-                "BinlogFormat", "ClusterModel", "Digests", "EventLoop", "Failover", "LineProtocol", "MySQLProtocol", "NodeConfig", "NodeStorage",
-                "Peering", "HTTPProtocol", "Telemetry", "Replication", "Sessions", "StatementGate", "TLS",
-            ],
-            path: "Fuzz/Fuzz", swiftSettings: settings)
-    ] : []
+func program(_ path: String, _ imports: [String], named: String? = nil) -> Target {
+    .executableTarget(name: named ?? name(path), dependencies: dependencies(imports), path: path, swiftSettings: settings)
+}
+
+func tests(_ path: String, _ imports: [String], exclude: [String] = [], resources: [Resource]? = nil, runs: [String] = []) -> Target {
+    .testTarget(
+        name: name(path), dependencies: dependencies(imports + runs), path: path, exclude: exclude, resources: resources, swiftSettings: settings)
+}
+
+func library(_ path: String, pkgConfig: String, apt: String) -> Target {
+    .systemLibrary(name: name(path), path: path, pkgConfig: pkgConfig, providers: [.apt([apt])])
+}
+
+let product: [Target] = [
+    program(
+        "Sources/ddbnode",
+        ["ArgumentParser", "ClusterModel", "Console", "NodeConfig", "NodeLogging", "NodeRuntime", "SystemIO", "TLS", "TextProtocol"]),
+
+    module(
+        "Sources/Node/NodeRuntime",
+        [
+            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck", "Digests", "EventLoop", "HTTPFrontEnd", "Logging",
+            "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
+            "PeerTransport", "Replication", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TableChecksums", "Telemetry",
+            "TextFrontEnd", "TextProtocol",
+        ], plugins: ["BuildCommit"]),
+    module(
+        "Sources/Node/NodeCore",
+        [
+            "CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
+            "NodeStorage", "Replication", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+        ]),
+    .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
+
+    module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
+    module(
+        "Sources/Control/HTTPFrontEnd",
+        [
+            "ClusterModel", "EventLoop", "HTTPProtocol", "MariaDBConnector", "Monitoring", "MySQLProtocol", "NodeConfig", "SessionRuntime",
+            "SystemIO", "TLS", "Telemetry", "TextProtocol",
+        ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")]),
+    module(
+        "Sources/Control/Monitoring",
+        [
+            "ClusterModel", "Consensus", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
+            "PeerTransport", "Replication", "SessionRuntime", "Telemetry",
+        ]),
+    module(
+        "Sources/Control/ConsistencyCheck",
+        [
+            "ClusterModel", "Consensus", "Digests", "EventLoop", "MariaDBConnector", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
+            "PeerTransport", "Replication", "SystemIO", "TableChecksums", "TextProtocol",
+        ]),
+    pure("Sources/Control/TableChecksums", ["ClusterModel"]),
+    pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "TextProtocol"]),
+
+    module(
+        "Sources/Sessions/MySQLFrontEnd",
+        [
+            "ClusterModel", "DequeModule", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "SessionRuntime",
+            "StatementGate", "SystemIO", "TLS", "TextProtocol",
+        ]),
+    module(
+        "Sources/Sessions/TextFrontEnd",
+        [
+            "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "SessionRuntime", "SystemIO", "TLS",
+            "TextProtocol",
+        ]),
+    module(
+        "Sources/Sessions/SessionRuntime",
+        [
+            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck", "DequeModule", "Digests", "EventLoop", "MariaDBConnector",
+            "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+        ]),
+    pure("Sources/Sessions/StatementGate", ["ClusterModel"]),
+
+    module(
+        "Sources/Cluster/Master",
+        [
+            "BinlogFormat", "ClusterModel", "Consensus", "DequeModule", "Digests", "EventLoop", "MariaDBConnector", "NodeConfig", "NodeCore",
+            "NodeLogging", "NodeStorage", "PeerTransport", "Replication", "Slave", "Snapshots", "SystemIO", "Telemetry", "TextProtocol",
+        ]),
+    module(
+        "Sources/Cluster/Slave",
+        [
+            "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol",
+            "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage", "PeerTransport", "Replication", "Snapshots", "StatementGate", "SystemIO",
+            "Telemetry", "TextProtocol",
+        ]),
+    module(
+        "Sources/Cluster/Snapshots",
+        [
+            "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
+            "PeerTransport", "Replication", "SystemIO", "TableChecksums", "Telemetry", "TextProtocol",
+        ]),
+    module(
+        "Sources/Cluster/PeerTransport",
+        [
+            "ClusterModel", "Consensus", "Digests", "EventLoop", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage", "Replication", "SystemIO",
+            "Telemetry",
+        ]),
+    pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"]),
+    pure("Sources/Cluster/Consensus", ["ClusterModel"], settings: simulated),
+
+    module(
+        "Sources/Storage/NodeStorage",
+        ["BinlogFormat", "CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "MySQLProtocol", "Replication", "SystemIO"]),
+
+    module("Sources/MariaDB/MariaDBConnector", ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]),
+    module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "SystemIO"]),
+
+    pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
+    pure("Sources/Protocols/HTTPProtocol", []),
+    pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
+    pure("Sources/Protocols/TextProtocol", ["ClusterModel"]),
+
+    pure("Sources/Model/ClusterModel", [], settings: simulated),
+
+    module("Sources/Platform/Digests", ["COpenSSL", "CXXHash", "CZlib"]),
+    module("Sources/Platform/EventLoop", ["CSystem", "HeapModule", "SystemIO"]),
+    module("Sources/Platform/NodeConfig", ["ClusterModel", "SystemIO"]),
+    module("Sources/Platform/NodeLogging", ["CSystem", "EventLoop", "Logging", "SystemIO", "TextProtocol"]),
+    module("Sources/Platform/SystemIO", []),
+    module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop"]),
+    .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
+    library("Sources/Platform/C/CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
+    library("Sources/Platform/C/CMariaDB", pkgConfig: "libmariadb", apt: "libmariadb-dev"),
+    library("Sources/Platform/C/COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+    library("Sources/Platform/C/CXXHash", pkgConfig: "libxxhash", apt: "libxxhash-dev"),
+    library("Sources/Platform/C/CZlib", pkgConfig: "zlib", apt: "zlib1g-dev"),
+]
+
+/// The scripts run these programs. They are not shipped.
+let tools: [Target] = [
+    program("Tests/Benchmarks/LoadGenerator", ["ArgumentParser", "CMariaDB", "CSystem", "EventLoop", "LoadGeneratorCore", "TLS"], named: "loadgen"),
+    module("Tests/Benchmarks/LoadGeneratorCore", []),
+    program("Tests/Simulator/Simulate", ["Simulation"], named: "simulate"),
+    pure("Tests/Simulator/Simulation", ["ClusterModel", "Consensus"], settings: simulated),
+    program("Tests/Faults/Campaign", ["ArgumentParser", "CampaignCore", "CampaignHarness", "ClusterModel"], named: "campaign"),
+    pure("Tests/Faults/CampaignCore", ["Consensus"]),
+    module("Tests/Faults/CampaignHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
+    program(
+        "Tests/Compatibility/ServerSuite/Suite",
+        ["ArgumentParser", "CMariaDB", "CampaignHarness", "ClusterModel", "MariaDBServer", "SuiteCore", "TextProtocol"], named: "suite"),
+    pure("Tests/Compatibility/ServerSuite/SuiteCore", []),
+]
+
+/// This program links only with libFuzzer's runtime, which scripts/fuzz.sh supplies.
+let fuzzer: Target = program(
+    "Tests/Fuzz/Fuzz",
+    [
+        "BinlogFormat", "ClusterModel", "Consensus", "Digests", "EventLoop", "HTTPProtocol", "MySQLProtocol", "NodeConfig", "NodeStorage",
+        "PeerTransport", "Replication", "SessionRuntime", "StatementGate", "TLS", "Telemetry", "TextProtocol",
+    ], named: "fuzz")
+
+let testTargets: [Target] = [
+    module(
+        "Tests/TestSupport",
+        [
+            "ClusterModel", "Consensus", "EventLoop", "Logging", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
+            "NodeStorage", "SystemIO",
+        ]),
+    tests("Tests/ArchitectureTests", []),
+    tests("Tests/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
+    tests("Tests/CampaignTests", ["CampaignCore"]),
+    tests("Tests/ClusterModelTests", ["ClusterModel"]),
+    tests(
+        "Tests/ClusterTests", ["CMariaDB", "CSystem", "ClusterModel", "Digests", "MySQLProtocol", "Replication", "TextProtocol"], runs: ["ddbnode"]),
+    tests(
+        "Tests/CompatibilityTests",
+        [
+            "ClusterModel", "Consensus", "EventLoop", "MariaDBConnector", "NodeConfig", "NodeStorage", "PeerTransport", "Replication",
+            "SessionRuntime", "TableChecksums", "Telemetry",
+        ], exclude: ["Golden"]),
+    tests("Tests/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
+    tests("Tests/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
+    tests("Tests/DigestsTests", ["Digests"]),
+    tests("Tests/EventLoopTests", ["EventLoop", "SystemIO", "TestSupport"]),
+    tests("Tests/HTTPProtocolTests", ["HTTPProtocol"]),
+    tests("Tests/LoadGeneratorTests", ["LoadGeneratorCore"]),
+    tests(
+        "Tests/MariaDBConnectorTests",
+        ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "TestSupport"]),
+    tests("Tests/MariaDBServerTests", ["ClusterModel", "MariaDBServer", "NodeConfig", "SystemIO"]),
+    tests(
+        "Tests/MasterTests",
+        [
+            "ClusterModel", "Consensus", "EventLoop", "MariaDBConnector", "Master", "NodeConfig", "NodeCore", "PeerTransport", "Replication",
+            "Snapshots", "SystemIO", "TestSupport", "TextProtocol",
+        ]),
+    tests("Tests/MySQLFrontEndTests", ["MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
+    tests("Tests/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
+    tests("Tests/NodeConfigTests", ["ClusterModel", "NodeConfig"]),
+    tests("Tests/NodeLoggingTests", ["EventLoop", "NodeLogging", "TestSupport"]),
+    tests("Tests/NodeRuntimeTests", ["NodeRuntime"]),
+    tests(
+        "Tests/NodeStorageTests",
+        [
+            "BinlogFormat", "ClusterModel", "Consensus", "Digests", "EventLoop", "MariaDBConnector", "NodeStorage", "Replication", "SystemIO",
+            "TestSupport",
+        ]),
+    tests(
+        "Tests/PeerTransportTests",
+        ["ClusterModel", "Consensus", "EventLoop", "NodeConfig", "NodeCore", "NodeStorage", "PeerTransport", "TestSupport"]),
+    tests("Tests/ReplicationTests", ["BinlogFormat", "ClusterModel", "Replication"]),
+    tests(
+        "Tests/SessionsTests",
+        [
+            "ClusterModel", "ConsistencyCheck", "EventLoop", "Logging", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
+            "SessionRuntime", "StatementGate", "TestSupport", "TextFrontEnd", "TextProtocol",
+        ]),
+    tests(
+        "Tests/SlaveTests",
+        [
+            "BinlogFormat", "ClusterModel", "Digests", "EventLoop", "Logging", "MariaDBConnector", "NodeLogging", "NodeStorage", "Replication",
+            "Slave", "TestSupport",
+        ]),
+    tests("Tests/SnapshotsTests", ["ClusterModel", "EventLoop", "NodeStorage", "Replication", "Snapshots", "TestSupport", "TextProtocol"]),
+    tests("Tests/StatementGateTests", ["ClusterModel", "StatementGate"]),
+    tests("Tests/SuiteTests", ["SuiteCore"]),
+    tests("Tests/TLSTests", ["EventLoop", "TLS"]),
+    tests("Tests/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
+    tests("Tests/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
+    tests("Tests/TextProtocolTests", ["ClusterModel", "TextProtocol"]),
+]
 
 let package = Package(
     name: "ddbnode",
@@ -52,232 +273,5 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-collections", from: "1.1.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.6.0"),
     ],
-    targets: [
-        // C: the system's libraries, and what Swift can't spell of them.
-        .systemLibrary(name: "CMariaDB", pkgConfig: "libmariadb", providers: [.apt(["libmariadb-dev"])]),
-        .systemLibrary(name: "CEdit", pkgConfig: "libedit", providers: [.apt(["libedit-dev"])]),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .systemLibrary(name: "CZlib", pkgConfig: "zlib", providers: [.apt(["zlib1g-dev"])]),
-        .systemLibrary(name: "CXXHash", pkgConfig: "libxxhash", providers: [.apt(["libxxhash-dev"])]),
-        .target(name: "CSystem"),
-
-        // Pure: the standard library only; time and randomness come in as values.
-        target("ClusterModel", settings: simulated),
-        target("LineProtocol", ["ClusterModel"]),
-        target("StatementGate", ["ClusterModel"]),
-        target("BinlogFormat", ["ClusterModel"]),
-        target("MySQLProtocol", ["ClusterModel"]),
-        target("Replication", ["ClusterModel", "BinlogFormat"]),
-        target("Failover", ["ClusterModel"], settings: simulated),
-        target("Verification", ["ClusterModel"]),
-        target("HTTPProtocol"),
-        target("Telemetry", ["ClusterModel", "LineProtocol", "Failover"]),
-
-        // Edge: each wraps one thing of the outside world.
-        target("SystemIO"),
-        target("NodeConfig", ["ClusterModel", "SystemIO"]),
-        target("EventLoop", ["CSystem", "SystemIO", heap]),
-        target("Digests", ["COpenSSL", "CZlib", "CXXHash"]),
-        target("TLS", ["COpenSSL", "EventLoop", "Digests"]),
-        target("MariaDBConnector", ["SystemIO", "CMariaDB", "EventLoop", "Digests", "ClusterModel", "MySQLProtocol", deque]),
-        target("MariaDBServer", ["CSystem", "SystemIO", "ClusterModel"]),
-
-        // Assembly: the drivers that feed the machines, and the program.
-        target("NodeLogging", ["SystemIO", "LineProtocol", "CSystem", "EventLoop", log]),
-        target(
-            "NodeStorage",
-            ["SystemIO", "ClusterModel", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "EventLoop", "Digests", "CSystem"]),
-        target(
-            "NodeCore",
-            [
-                "SystemIO", "Telemetry",
-                "ClusterModel", "LineProtocol", "Replication", "Failover", "NodeConfig", "TLS", "EventLoop", "Digests", "MariaDBConnector",
-                "MariaDBServer",
-                "CSystem", "StatementGate", "NodeLogging", "NodeStorage",
-            ]),
-        target(
-            "Peering",
-            [
-                "SystemIO", "Telemetry", "ClusterModel", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests", "NodeLogging",
-                "NodeStorage",
-                "NodeCore",
-            ]),
-        target(
-            "Verifying",
-            [
-                "SystemIO",
-                "ClusterModel", "LineProtocol", "Verification", "Failover", "NodeConfig", "EventLoop", "Digests", "MariaDBConnector", "NodeLogging",
-                "NodeStorage", "NodeCore", "Peering", "Replication",
-            ]),
-        target(
-            "Snapshots",
-            [
-                "SystemIO", "Telemetry",
-                "ClusterModel", "LineProtocol", "Verification", "Replication", "NodeConfig", "EventLoop", "Digests", "MariaDBConnector",
-                "MariaDBServer", "NodeLogging", "NodeStorage", "NodeCore", "Peering",
-            ]),
-        target(
-            "Following",
-            [
-                "SystemIO", "Telemetry",
-                "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "StatementGate", "NodeConfig",
-                "EventLoop", "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Verifying",
-            ]),
-        target(
-            "Leading",
-            [
-                "SystemIO", "Telemetry",
-                "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests",
-                "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Following", deque,
-            ]),
-        target(
-            "Sessions",
-            [
-                "SystemIO", "Telemetry",
-                "ClusterModel", "BinlogFormat", "MySQLProtocol", "CSystem", "LineProtocol", "StatementGate", "Failover", "Verification", "NodeConfig",
-                "TLS", "EventLoop", "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Verifying", deque,
-            ]),
-        target(
-            "TextFrontEnd",
-            [
-                "SystemIO", "LineProtocol", "NodeConfig", "MySQLProtocol", "TLS", "EventLoop", "MariaDBConnector", "NodeLogging", "NodeCore",
-                "Sessions",
-            ]),
-        target(
-            "MySQLFrontEnd",
-            [
-                "SystemIO", "ClusterModel", "LineProtocol", "NodeConfig", "MySQLProtocol", "EventLoop", "TLS", "Digests", "MariaDBConnector",
-                "NodeLogging", "NodeCore", "StatementGate", "Sessions", deque,
-            ]),
-        target(
-            "Observing",
-            [
-                "ClusterModel", "Failover", "Replication", "Telemetry", "NodeConfig", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeLogging",
-                "NodeStorage", "NodeCore", "Peering", "Sessions",
-            ]),
-        .target(
-            name: "HTTPFrontEnd",
-            dependencies: [
-                "SystemIO", "ClusterModel", "LineProtocol", "MySQLProtocol", "HTTPProtocol", "Telemetry", "NodeConfig", "EventLoop", "TLS",
-                "MariaDBConnector", "Sessions", "Observing",
-            ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")], swiftSettings: settings),
-        .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/BuildCommit"),
-        .target(
-            name: "NodeRuntime",
-            dependencies: [
-                "SystemIO", "Telemetry", "Observing", "HTTPFrontEnd",
-                "ClusterModel", "LineProtocol", "StatementGate", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig",
-                "EventLoop", "Verification", "NodeStorage", "NodeLogging", "NodeCore", "Peering", "Verifying", "Snapshots", "Following", "Leading",
-                "Sessions", "TextFrontEnd", "MySQLFrontEnd",
-                "Digests", "MariaDBConnector", "MariaDBServer", "CSystem", log,
-            ], swiftSettings: settings, plugins: ["BuildCommit"]),
-        target("Console", ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CEdit", "CSystem"]),
-        .executableTarget(
-            name: "ddbnode",
-            dependencies: [
-                "SystemIO", "NodeConfig", "NodeRuntime", "NodeLogging", "LineProtocol", "TLS", "Console", "ClusterModel", log, argumentParser,
-            ],
-            swiftSettings: settings),
-
-        // The benchmark's load generator; no product, so it is not shipped.
-        .target(name: "LoadGeneratorCore", path: "Benchmarks/LoadGeneratorCore", swiftSettings: settings),
-        .executableTarget(
-            name: "loadgen", dependencies: ["LoadGeneratorCore", "EventLoop", "TLS", "CMariaDB", "CSystem", argumentParser],
-            path: "Benchmarks/LoadGenerator",
-            swiftSettings: settings),
-
-        // The simulator of failovers; no product either.
-        .target(name: "Simulation", dependencies: ["Failover", "ClusterModel"], path: "Simulator/Simulation", swiftSettings: simulated),
-        .executableTarget(name: "simulate", dependencies: ["Simulation"], path: "Simulator/Simulate", swiftSettings: settings),
-
-        // The fault campaign: real processes under load and faults; no product either.
-        .target(name: "CampaignCore", dependencies: ["Failover"], path: "Campaign/CampaignCore", swiftSettings: settings),
-        .target(
-            name: "CampaignHarness", dependencies: ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CMariaDB", "CSystem"],
-            path: "Campaign/CampaignHarness",
-            swiftSettings: settings),
-        .executableTarget(
-            name: "campaign", dependencies: ["CampaignCore", "CampaignHarness", "ClusterModel", argumentParser], path: "Campaign/Campaign",
-            swiftSettings: settings),
-
-        // MariaDB's own test files, run on a cluster and on a plain server; no product either.
-        .target(name: "SuiteCore", path: "Suite/SuiteCore", swiftSettings: settings),
-        .executableTarget(
-            name: "suite",
-            dependencies: ["SuiteCore", "CampaignHarness", "ClusterModel", "LineProtocol", "MariaDBServer", "CMariaDB", argumentParser],
-            path: "Suite/Suite", swiftSettings: settings),
-
-        // Tests, a target a tier or module, and what several of them use.
-        .target(
-            name: "TestSupport",
-            dependencies: [
-                "SystemIO", "EventLoop", "MariaDBServer", "MariaDBConnector", "ClusterModel", "Failover", "NodeConfig", "NodeCore", "NodeLogging",
-                "NodeStorage",
-            ], path: "Tests/Support",
-            swiftSettings: settings),
-        tests("ArchitectureTests", []),
-        tests("ClusterModelTests", ["ClusterModel"]),
-        tests("StatementGateTests", ["StatementGate", "ClusterModel"]),
-        tests("BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
-        tests("MySQLProtocolTests", ["MySQLProtocol", "ClusterModel"], resources: [.copy("Golden")]),
-        tests("VerificationTests", ["Verification", "ClusterModel"]),
-        tests("ReplicationTests", ["Replication", "BinlogFormat", "ClusterModel"]),
-        tests("FailoverTests", ["Failover", "Simulation", "ClusterModel"]),
-        tests("LineProtocolTests", ["LineProtocol", "ClusterModel"]),
-        tests("HTTPProtocolTests", ["HTTPProtocol"]),
-        tests("TelemetryTests", ["Telemetry", "ClusterModel", "Failover"]),
-        tests("NodeConfigTests", ["NodeConfig", "ClusterModel"]),
-        tests("MariaDBServerTests", ["MariaDBServer", "SystemIO", "ClusterModel", "NodeConfig"]),
-        tests("LoadGeneratorTests", ["LoadGeneratorCore"]),
-        tests("CampaignTests", ["CampaignCore"]),
-        tests("SuiteTests", ["SuiteCore"]),
-        tests("DigestsTests", ["Digests"]),
-        tests("EventLoopTests", ["SystemIO", "EventLoop", "TestSupport"]),
-        tests(
-            "MariaDBConnectorTests",
-            ["SystemIO", "MariaDBConnector", "StatementGate", "MySQLProtocol", "EventLoop", "ClusterModel", "BinlogFormat", "TestSupport"]),
-        tests("NodeLoggingTests", ["SystemIO", "NodeLogging", "EventLoop", "TestSupport", log]),
-        tests(
-            "NodeStorageTests",
-            [
-                "SystemIO", "NodeStorage", "MariaDBConnector", "EventLoop", "Replication", "BinlogFormat", "Failover", "ClusterModel", "Digests",
-                "TestSupport",
-            ]),
-        tests("PeeringTests", ["Peering", "Failover", "ClusterModel", "EventLoop", "NodeConfig", "NodeStorage", "TestSupport"]),
-        tests("SnapshotsTests", ["Snapshots", "NodeStorage", "Replication", "ClusterModel", "EventLoop", "TestSupport"]),
-        tests(
-            "FollowingTests",
-            [
-                "SystemIO",
-                "Following", "NodeStorage", "NodeLogging", "MariaDBConnector", "EventLoop", "Replication", "BinlogFormat", "Failover", "ClusterModel",
-                "Digests", "TestSupport", log,
-            ]),
-        tests(
-            "LeadingTests",
-            [
-                "SystemIO", "Leading", "NodeCore", "NodeStorage", "Peering", "Snapshots", "LineProtocol", "Replication", "Failover", "ClusterModel",
-                "EventLoop",
-                "TestSupport",
-            ]),
-        tests(
-            "SessionsTests",
-            [
-                "SystemIO",
-                "Sessions", "TextFrontEnd", "StatementGate", "LineProtocol", "MySQLProtocol", "MariaDBConnector", "NodeConfig", "NodeCore",
-                "NodeLogging",
-                "Verifying", "ClusterModel", "EventLoop", "TestSupport",
-            ]),
-        .testTarget(
-            name: "CompatibilityTests",
-            dependencies: [
-                "ClusterModel", "EventLoop", "Failover", "MariaDBConnector", "NodeConfig", "NodeStorage", "Peering", "Replication", "Sessions",
-                "Telemetry", "Verification",
-            ], exclude: ["Golden"], swiftSettings: settings),
-        tests("TLSTests", ["TLS", "EventLoop"]),
-        tests("MySQLFrontEndTests", ["MySQLFrontEnd", "LineProtocol", "MySQLProtocol"]),
-        tests("NodeRuntimeTests", ["NodeRuntime", "ClusterModel"]),
-        tests("ConsoleTests", ["Console", "LineProtocol", "ClusterModel"]),
-        // Whole clusters of the built program: it must be there when they run.
-        tests("ClusterTests", ["ddbnode", "Digests", "LineProtocol", "MySQLProtocol", "Replication", "ClusterModel", "CSystem", "CMariaDB"]),
-    ] + fuzzed
+    targets: product + tools + testTargets + (Context.environment["DDBNODE_FUZZ"] == "1" ? [fuzzer] : [])
 )

@@ -13,7 +13,7 @@ usage: scripts/fuzz.sh [target ...] [--seconds N] [--runs N] [--jobs N] [--keep]
   --runs N     how many inputs for each, instead
   --jobs N     how many at a time (one for each core)
   --build      only builds them
-  --keep       keeps in Fuzz/Corpus what reaches furthest, for those who come next
+  --keep       keeps in Tests/Fuzz/Corpus what reaches furthest, for those who come next
 
 An input that crashes one is left in .build/fuzz/crashes; to see it again: .build/fuzz/fuzz <target> <that file>
 
@@ -59,7 +59,7 @@ mkdir -p .build/fuzz/crashes
 export SWIFT_BACKTRACE=enable=no
 
 test_parser() {
-    local target=$1 kept=Fuzz/Corpus/$1.base64 found=.build/fuzz/corpus/$1 log=.build/fuzz/$1.log
+    local target=$1 kept=Tests/Fuzz/Corpus/$1.base64 found=.build/fuzz/corpus/$1 log=.build/fuzz/$1.log
     mkdir -p "$found"
     [ -f "$kept" ] || { echo "$target: there is no corpus $kept" >&2; return 1; }
     # An input a line.
@@ -86,7 +86,7 @@ keep_corpus() {
     PATH=$PWD/.build/fuzz/again:$PATH "$fuzz" "$target" -merge=1 "$least" ".build/fuzz/corpus/$target" >>".build/fuzz/$target.log" 2>&1
     # The shortest first, up to 128 KiB of them.
     perl -MMIME::Base64 -0777 -ne 'print length, " ", encode_base64($_, ""), "\n"' "$least"/* | sort -n |
-        awk '(bytes += $1) <= 131072 { print $2 }' >"Fuzz/Corpus/$target.base64"
+        awk '(bytes += $1) <= 131072 { print $2 }' >"Tests/Fuzz/Corpus/$target.base64"
 }
 
 status=0 running=0

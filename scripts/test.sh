@@ -31,8 +31,8 @@ The default tiers:
 TEXT
 }
 
-pure='CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|LineProtocolTests|ReplicationTests|FailoverTests|VerificationTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
-database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|NodeStorageTests|PeeringTests|SnapshotsTests|FollowingTests|LeadingTests|SessionsTests|NodeRuntimeTests'
+pure='CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
+database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|NodeStorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionsTests|NodeRuntimeTests'
 long='Damages|Leaks|Limits|Rights|SlowLinks|Verifying|Watches'
 
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
@@ -51,7 +51,7 @@ lint_scripts() {
 
 lint() {
     say "== lint"
-    swift format lint --strict --recursive --parallel Sources Benchmarks Campaign Fuzz Simulator Suite Tests Package.swift
+    swift format lint --strict --recursive --parallel Sources Tests Package.swift
     local script
     for script in scripts/*.sh scripts/benchmark/*.sh scripts/test/* .ci/run; do bash -n "$script"; done
     lint_scripts

@@ -1,7 +1,7 @@
 import ArgumentParser
 import ClusterModel
 import Console
-import LineProtocol
+import TextProtocol
 
 /// `ddbnode verify host:port [database[.table]]`: whether all nodes hold the same.
 struct VerifyCommand: ParsableCommand {

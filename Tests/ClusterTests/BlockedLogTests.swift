@@ -1,6 +1,6 @@
 import Glibc
-import LineProtocol
 import Testing
+import TextProtocol
 
 extension WholeClusters {
     /// A node whose log goes into a pipe that nobody reads.

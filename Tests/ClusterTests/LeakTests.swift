@@ -1,6 +1,6 @@
 import Glibc
-import LineProtocol
 import Testing
+import TextProtocol
 
 extension WholeClusters {
     /// What is begun and broken off leaves nothing open: no descriptor, no thread, no connection to the database.

@@ -1,6 +1,6 @@
 import Glibc
-import LineProtocol
 import Testing
+import TextProtocol
 
 extension WholeClusters {
     /// Every limit holds, is told in words, and hurts only who meets it.

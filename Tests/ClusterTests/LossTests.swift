@@ -1,7 +1,7 @@
 import Foundation
 import Glibc
-import LineProtocol
 import Testing
+import TextProtocol
 
 extension WholeClusters {
     /// Connections that break while something is asked over them.

@@ -1,5 +1,5 @@
-import LineProtocol
 import Testing
+import TextProtocol
 
 extension WholeClusters {
     /// Which accounts may do what is no statement.

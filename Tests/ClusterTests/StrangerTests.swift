@@ -1,6 +1,6 @@
 import Glibc
-import LineProtocol
 import Testing
+import TextProtocol
 
 extension WholeClusters {
     /// Connections that never say who they are keep no node and no known client out.

@@ -1,17 +1,17 @@
 import ClusterModel
+import Consensus
 import EventLoop
-import Failover
 import Foundation
 import MariaDBConnector
 import NodeConfig
 import NodeStorage
-import Peering
+import PeerTransport
 import Replication
+import TableChecksums
 import Telemetry
 import Testing
-import Verification
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// The wire and disk formats of 0543cd3. `ReleasedInterfaces` in the cluster tier checks what needs a running node.
 @Suite struct ReleasedFormatTests {

@@ -1,5 +1,5 @@
-import LineProtocol
 import Testing
+import TextProtocol
 
 @testable import Console
 

@@ -1,7 +1,7 @@
 import Foundation
-import LineProtocol
 import MySQLProtocol
 import Testing
+import TextProtocol
 
 @testable import MySQLFrontEnd
 

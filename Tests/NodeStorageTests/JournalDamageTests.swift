@@ -1,8 +1,8 @@
 import BinlogFormat
 import ClusterModel
+import Consensus
 import Digests
 import EventLoop
-import Failover
 import Glibc
 import Replication
 import TestSupport

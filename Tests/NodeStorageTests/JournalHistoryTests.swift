@@ -1,7 +1,7 @@
 import BinlogFormat
 import ClusterModel
+import Consensus
 import Digests
-import Failover
 import Glibc
 import Replication
 import TestSupport

@@ -1,6 +1,6 @@
 import ClusterModel
+import Consensus
 import EventLoop
-import Failover
 import Glibc
 import SystemIO
 import TestSupport

@@ -1,7 +1,7 @@
 import StatementGate
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 @Suite struct ClassifiedTextsTests {
     @Test func `a known text is read anew in another mode`() throws {

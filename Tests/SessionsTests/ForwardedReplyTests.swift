@@ -1,9 +1,9 @@
 import ClusterModel
-import LineProtocol
 import MySQLProtocol
 import Testing
+import TextProtocol
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// What nodes tell each other of a statement that was forwarded.
 @Suite struct ForwardedReplyTests {

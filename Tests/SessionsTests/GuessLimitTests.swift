@@ -1,7 +1,7 @@
 import EventLoop
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 @Suite struct GuessLimitTests {
     /// What is expected of a value can't change it.

@@ -1,9 +1,9 @@
 import ClusterModel
-import LineProtocol
 import StatementGate
 import Testing
+import TextProtocol
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// What an id asks for, by the statement and what its session holds.
 @Suite struct IdentityTests {

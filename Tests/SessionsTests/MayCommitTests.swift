@@ -1,7 +1,7 @@
 import StatementGate
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// What a client is told of a transaction whose connection broke under a statement: "rolled back" only where that statement can't have committed it.
 @Suite struct MayCommitTests {

@@ -1,10 +1,10 @@
 import ClusterModel
 import EventLoop
-import LineProtocol
 import MariaDBConnector
 import MySQLProtocol
+import TextProtocol
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// A client without socket or text: a test gives it requests, and reads what came of them.
 @LoopActor final class MemoryClient: FrontEnd, ReplySink {

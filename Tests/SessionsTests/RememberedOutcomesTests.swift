@@ -1,7 +1,7 @@
 import ClusterModel
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 @Suite struct RememberedOutcomesTests {
     private func id(_ number: Int) throws -> TransactionID { try #require(TransactionID("t-\(number)")) }

@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 @Suite struct RunningTimeTests {
     private static let dayMs: UInt64 = 86_400_000

@@ -1,13 +1,13 @@
 import ClusterModel
 import EventLoop
-import LineProtocol
 import MariaDBConnector
 import MySQLProtocol
 import NodeCore
 import TestSupport
 import Testing
+import TextProtocol
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// Gate, route and execution of a session's statements, without a socket or another process than the database's.
 @Suite(.serialized, .server)

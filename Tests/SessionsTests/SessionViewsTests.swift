@@ -3,7 +3,7 @@ import MariaDBConnector
 import TestSupport
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// Whether reads may share connections: not while a view may read what is each session's own.
 @Suite(.serialized, .server)

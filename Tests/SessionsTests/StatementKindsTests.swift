@@ -1,6 +1,6 @@
 import Testing
 
-@testable import Sessions
+@testable import SessionRuntime
 
 @Suite struct StatementKindsTests {
     private func run(

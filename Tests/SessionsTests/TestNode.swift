@@ -1,7 +1,7 @@
 import ClusterModel
+import ConsistencyCheck
 import EventLoop
 import Glibc
-import LineProtocol
 import Logging
 import MariaDBConnector
 import NodeConfig
@@ -9,9 +9,9 @@ import NodeCore
 import NodeLogging
 import TestSupport
 import TextFrontEnd
-import Verifying
+import TextProtocol
 
-@testable import Sessions
+@testable import SessionRuntime
 
 /// A node as its clients' sessions see it, on the test's loop and a real database: what it is, the test says.
 @LoopActor final class TestNode: ClientHost, ClientLogins, NodeArrivals {

@@ -1,11 +1,11 @@
 import ClusterModel
 import EventLoop
-import LineProtocol
 import NodeStorage
 import Replication
 import Snapshots
 import TestSupport
 import Testing
+import TextProtocol
 
 /// A slave's way to a snapshot, where the other nodes can't be reached: nobody listens at their addresses.
 @Suite(.serialized) @LoopActor struct SlaveSnapshotTests {

@@ -1,5 +1,5 @@
 import ClusterModel
-import Failover
+import Consensus
 import Telemetry
 import Testing
 

@@ -4,7 +4,7 @@
 
 progress() { printf '%s  %s\n' "$(date +%T)" "$*" >&2; }
 
-# A line of the measurements; the form is in Benchmarks/LoadGeneratorCore/Measurements.swift.
+# A line of the measurements; the form is in Tests/Benchmarks/LoadGeneratorCore/Measurements.swift.
 note() {
     local field
     for field in "$@"; do [ -n "$field" ] || fail "nothing to note for $*"; done

@@ -13,7 +13,7 @@ BARE = "\nlisten bare\n    bind 127.0.0.1:{port}\n    option httpchk\n    http-c
 
 def run(cluster, options):
     writes, reads, bare = free_port(), free_port(), free_port()
-    text = (ROOT / "examples/haproxy/haproxy.cfg").read_text().replace(":5000", f":{writes}").replace(":5001", f":{reads}")
+    text = (ROOT / "Docs/Examples/haproxy/haproxy.cfg").read_text().replace(":5000", f":{writes}").replace(":5001", f":{reads}")
     text += BARE.format(port=bare) + "".join(re.findall(r"    server .*\n", text)[:3])
     for node in cluster.nodes:
         text = text.replace(f"127.0.0.1:710{node.number} check port 720{node.number}", f"{node.host}:{node.mysql} check port {node.http}")

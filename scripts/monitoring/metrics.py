@@ -7,7 +7,7 @@ import urllib.parse
 
 from cluster import ROOT, end, fetch, free_port, require, wait
 
-EXAMPLES = ROOT / "examples"
+EXAMPLES = ROOT / "Docs/Examples"
 
 
 class Prometheus:

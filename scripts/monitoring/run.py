@@ -2,7 +2,7 @@
 
   metrics  promtool on every node's metrics and on the alerts; every metric that the alerts, Grafana's dashboard and the documents name exists
   faults   faults under load: each is on every node's page within 2 s and fires its alert, and nothing fires without one
-  haproxy  sysbench through examples/haproxy while the master is killed
+  haproxy  sysbench through Docs/Examples/haproxy while the master is killed
   cost     a loaded master's throughput with a scrape every second and ten dashboards, against the same without
 
 Without a part: all of them. Splits need root, for network namespaces. $DDBNODE names a binary to test instead of building one.

@@ -1,6 +1,6 @@
 import Glibc
-import LineProtocol
 import Testing
+import TextProtocol
 
 /// Why a client got no reply.
 enum ClientError: Error, Equatable {

@@ -1,0 +1,373 @@
+package import ClusterModel
+package import Consensus
+package import EventLoop
+import MariaDBConnector
+import NodeConfig
+package import NodeCore
+import NodeLogging
+package import NodeStorage
+import PeerTransport
+package import Replication
+package import Slave
+import Snapshots
+import SystemIO
+package import TextProtocol
+
+/// What a node does that leads: admits slaves, ships its log to them, keeps everybody told; serves clients once its database has all of the log.
+@LoopActor package final class MasterRole: ActiveRole {
+    private static let linksMax = 256
+    private static let roundsMax = 256
+
+    package unowned let host: any LeadingHost
+    package var context: NodeContext { host.context }
+    package let epoch: Epoch
+    package private(set) var slaves: [SlaveConnection] = []
+    let fanout: BinlogFanout
+    package let gate: CommitGate
+    let membershipDriver: MembershipDriver
+    package let rounds: ReadRounds
+    package private(set) lazy var inSync = InSyncTracker(self)
+    package private(set) var takeover: TakeoverDriver?
+    var forcedLead = ForcedLead()
+    /// The log while the database does not have it all.
+    package var journal: Journal? { takeover?.replica.journal }
+    /// It is read by slaves that are slow.
+    private var oldJournal: Journal?
+    /// Who wrote this master's log; nil before that is known.
+    package private(set) var history: LogHistory?
+    private lazy var news = CommitmentNews(context.loop) { [unowned self] in tellCommitment() }
+    /// When each member whose link is gone was last heard, by the loop's clock.
+    private(set) var lastHeardMs: [NodeID: Int] = [:]
+    package var lag = LagTracker()
+    private let poll: PositionPoll
+    private var timer: TimerID?
+    private var isStopped = false
+    /// When the last heartbeats were sent.
+    private var sentMs: [UInt64: Int] = [:]
+    private var lastHeartbeatPosition = Position.start
+    /// What each member was last known to have.
+    package var received: [NodeID: Position] = [:]
+    package private(set) lazy var purge = BinlogPurge(context) { [unowned self] in dataNodes.map { received[$0.id] ?? .start }.min() ?? .start }
+
+    /// - Parameter replica: the database as it was until now, where this node was elected; nil: it is this node's own.
+    ///
+    /// Nil when no further epoch can be named.
+    package init?(_ host: any LeadingHost, epoch: Epoch, takingOver replica: Replica?) {
+        self.host = host
+        let context = host.context
+        self.epoch = epoch
+        fanout = BinlogFanout(host.context)
+        let begun = replica.flatMap { Takeover.begun(epoch, own: context.id, logEnd: $0.logEnd) }
+        if replica != nil, begun == nil { return nil }
+        gate = CommitGate(host, fanout, marker: begun?.0.marker)
+        membershipDriver = MembershipDriver(host, gate)
+        rounds = ReadRounds(context.loop) { context.settings.replication.ackTimeoutMs }
+        poll = PositionPoll(
+            context.loop, context.positions, context.applied, variable: "gtid_binlog_pos", idleMs: min(500, context.settings.replication.heartbeatMs))
+        if let replica, let (machine, actions) = begun {
+            takeover = TakeoverDriver(self, machine, actions, replica)
+            history = replica.journal.history.led(by: machine.marker.server)
+        }
+        gate.moved = { [weak self] in self?.commitmentMoved() }
+        gate.counted = { [weak self] in self?.takeover?.watermarkMoved() }
+        membershipDriver.present = { [unowned self] in Set(slaves.filter(\.isReceiving).compactMap { $0.member?.id }) }
+        membershipDriver.changed = { [weak self] in self?.membersChanged() }
+        rounds.position = { [unowned self] in max(gate.watermark, context.applied.value) }
+        rounds.answered = { [unowned self] in answeredRound }
+        rounds.sendHeartbeat = { [unowned self] in sendHeartbeats() }
+    }
+
+    /// To be called once the node knows of this role.
+    package func begin() {
+        // In the same turn in which this node began to lead: no link comes between.
+        do throws(MembershipDriver.Problem) {
+            try membershipDriver.begin(marker: takeover.map { Position($0.marker) } ?? .start)
+        } catch {
+            return host.cannotLead(self, error)
+        }
+        if let takeover { inSync.begin(marker: takeover.marker) }
+        configureGate()
+        takeover?.begin()
+        heartbeat()
+    }
+
+    package var role: Role { takeover == nil ? .master : .slave }
+
+    /// What this node's database was until it was elected, and still is.
+    package var untouchedReplica: Replica? { takeover.flatMap { $0.isUntouched ? $0.replica : nil } }
+    /// The one that it had begun to make its own.
+    package var touchedReplica: Replica? { takeover.flatMap { $0.isUntouched ? nil : $0.replica } }
+
+    /// The others that hold the log, or are about to.
+    var dataNodes: [Member] { membershipDriver.others.filter { $0.kind != .witness } }
+
+    func configureGate() {
+        if let counted = inSync.counted {
+            gate.configure(voters: Set(counted), copies: counted.count, always: true)
+        } else {
+            gate.configure(voters: Set(membershipDriver.configuration.holders).union([context.id]), copies: membershipDriver.copies)
+        }
+        // Who was missing may not count any more.
+        if gate.isQuorumLost { countReachable() }
+    }
+
+    private func membersChanged() {
+        inSync.membersChanged()
+        configureGate()
+        for slave in slaves { slave.tell(members: context.membership.text) }
+    }
+
+    // MARK: Taking over
+
+    package func journalGrew() { for slave in slaves { slave.feed?.journalGrew() } }
+
+    /// The database is open: the log is its binlog from now on.
+    func tookOver() {
+        oldJournal = takeover?.replica.journal
+        takeover = nil
+        poll.start()
+        for slave in slaves { slave.feed?.journalIsWhole() }
+        host.becameMaster()
+        host.transactionIDs.serve()
+        commitmentMoved()
+    }
+
+    /// Once nobody reads it any more, the journal's files go.
+    private func retireJournal() {
+        guard let journal = oldJournal, !slaves.contains(where: { $0.feed?.isInJournal ?? false }) else { return }
+        oldJournal = nil
+        journal.startOver(after: journal.written, history: journal.history) { [context] problem in
+            if let problem { context.log.warning("the journal's old files could not be removed", ["error": "\(problem)"]) }
+        }
+    }
+
+    // MARK: RoleLife
+
+    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
+        if let takeover { return takeover.replica.databaseIsUp(done) }
+        do throws(SystemError) { try context.directory.keepWrote() } catch { return done("\(error)") }
+        context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog, @@GLOBAL.gtid_binlog_state AS state") { [weak self] result in
+            guard let self else { return }
+            switch result {
+            case .success(let found): self.databaseIsUp(at: Position(list: found["binlog"] ?? "") ?? .start, found["state"] ?? "", done)
+            case .failure(let error): done("the database's position could not be read: \(error)")
+            }
+        }
+    }
+
+    private func databaseIsUp(at position: Position, _ state: String, _ done: @escaping @LoopActor (String?) -> Void) {
+        let ends = state.split(separator: ",").compactMap { GTID($0) }.filter { $0.server < WriterID.idleFirst }
+        history = LogHistory(state: ends).led(by: host.serverID)
+        var statements = ["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(host.serverID)"]
+        // It may have been started as a slave's.
+        if context.settings.database.mode == .private { statements += Replica.durability }
+        context.control.queries(statements) { [weak self] result in
+            guard let self else { return }
+            switch result {
+            case .success:
+                self.poll.start()
+                self.gate.written(position)
+                self.configureGate()
+                self.gate.databaseIsUp(binlog: position) { [host] problem in
+                    if let problem { return done(problem) }
+                    host.transactionIDs.readTime { problem in
+                        if problem == nil { host.transactionIDs.serve() }
+                        done(problem)
+                    }
+                }
+            case .failure(let error): done("the database could not be made a master's: \(error)")
+            }
+        }
+    }
+
+    package func databaseIsDown() {
+        poll.stop()
+        host.transactionIDs.rest()
+        gate.databaseIsDown()
+        takeover?.replica.databaseIsDown()
+        // Where others can take over, they do; a recovery here takes longer.
+        if let takeover, !takeover.isUntouched { takeover.databaseFailed() } else if context.electsByItself { host.elections.resign(.databaseFailed) }
+    }
+
+    package func databaseFailed(_ why: String) -> Bool {
+        guard context.electsByItself else { return false }
+        context.log.error("the database does not start", ["why": why])
+        takeover?.databaseFailed(why)
+        return true
+    }
+    package var notReady: ReplyError? { nil }
+
+    package func linkArrived(_ channel: Channel, rest: [UInt8]) {
+        guard context.admits(channel) else {
+            let frame = Frame.refused(.plain)
+            channel.write { frame.encode(into: &$0) }
+            return channel.closeWhenSent()
+        }
+        guard slaves.count(where: { $0.member != nil }) < Self.linksMax else { return channel.close() }
+        guard history != nil, membershipDriver.hasBegun else {
+            let frame = Frame.refused(LinkRefusal(.notYet, "the master's database is starting"))
+            channel.write { frame.encode(into: &$0) }
+            return channel.closeWhenSent()
+        }
+        do {
+            let slave = try SlaveConnection(self, channel)
+            slaves.append(slave)
+            host.unproven.enter(slave, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak slave] _ in
+                slave?.close("it did not prove what it is in time")
+            }
+            channel.handOver(to: slave)
+            slave.begin(rest: rest)
+        } catch {
+            context.log.error("a slave could not be answered", ["error": "\(error)"])
+            channel.close()
+        }
+    }
+
+    package func admit(_ hello: Frame.Hello) throws(MembershipDriver.Problem) -> Member {
+        let member = try membershipDriver.admit(hello)
+        // A node that comes again has left its old link behind.
+        for old in slaves where old.member?.uuid == hello.uuid { old.close("the slave has come again over another link") }
+        return member
+    }
+
+    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
+        let found: Member
+        do throws(ReplyError) { found = try membershipDriver.remove(id) } catch { return done(.failure(error)) }
+        context.log.record("a node was removed from the cluster", ["node": "\(id)", "address": "\(found.address)"])
+        for slave in slaves where slave.member?.id == id {
+            slave.refuse("node \(id) was removed from this cluster; to join again it needs an empty data folder")
+        }
+        received[id] = nil
+        membershipDriver.whenSettled {
+            done(
+                $0
+                    ? .success([.number("removed", UInt64(id.rawValue)), .text("address", found.address.description)])
+                    : .failure(MembershipDriver.unsettled(id)))
+        }
+    }
+
+    package func ended(_ slave: SlaveConnection) {
+        host.unproven.leave(slave)
+        slaves.removeAll { $0 === slave }
+        let now = EventLoop.nowMs()
+        if let member = slave.member { lastHeardMs[member.id] = max(lastHeardMs[member.id] ?? .min, now - slave.lastSeenMs(nowMs: now)) }
+    }
+
+    // MARK: Heartbeats
+
+    private func heartbeatLater() {
+        // Often enough that followers don't miss their leader for one that was late.
+        let milliseconds = min(context.settings.replication.heartbeatMs, context.settings.failover.electionTimeoutMs / 5)
+        timer = context.loop.after(milliseconds: milliseconds) { [weak self] in self?.heartbeat() }
+    }
+
+    private func heartbeat() {
+        // One that leads no more must not say so.
+        guard !isStopped else { return }
+        for commit in context.applied.takeCommits() { lag.passed(commit.position, nowMs: commit.atMs) }
+        // Writes that did not come through this node are seen by the poll alone.
+        lag.passed(position, nowMs: EventLoop.nowMs())
+        // One that is away will be asked since when it is behind.
+        if !nodes().contains(where: { $0.role == .slave && $0.state == "away" }) {
+            lag.applied(byAll: slaves.filter { !$0.isWitness }.map(\.ack.applied).min() ?? position)
+        }
+        countReachable()
+        inSync.review()
+        let profile = NodeProfile(layout: context.layout, problem: host.clusterProblem, clusterVersion: clusterVersion)
+        for slave in slaves { slave.tell(profile) }
+        sendHeartbeats()
+        lookAfterAbsent()
+        host.snapshots.tick()
+        if role == .master { purge.tick() }
+        retireJournal()
+        heartbeatLater()
+    }
+
+    private func sendHeartbeats() {
+        rounds.began()
+        sentMs[rounds.round] = EventLoop.nowMs()
+        sentMs[rounds.round &- UInt64(Self.roundsMax)] = nil
+        let heartbeat = currentHeartbeat
+        lastHeartbeatPosition = heartbeat.position
+        for slave in slaves { slave.heartbeat(heartbeat) }
+    }
+
+    /// The newest heartbeat that a majority of the nodes has heard, this one counted.
+    private var answeredRound: UInt64 {
+        membershipDriver.configuration.newestAnswered(to: context.id, sent: rounds.round) { voter in
+            slaves.first { $0.member?.id == voter }?.ack.heartbeat ?? 0
+        }
+    }
+
+    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
+        // What earlier masters acknowledged is known once the epoch's own first entry is committed and here.
+        guard takeover == nil else { return done(.failure(ReplyError(.masterUnreachable, "the new master takes over; try again shortly"))) }
+        rounds.confirm(done)
+    }
+
+    package var stalenessMs: Int? { takeover == nil ? 0 : nil }
+
+    /// A slave has told how far it is; `before`: what it told last.
+    package func progressed(_ slave: SlaveConnection, since before: Frame.Ack) {
+        guard let member = slave.member, context.membership.list.holds(member) else { return }
+        // Who takes a snapshot follows this master as well.
+        if slave.ack.heartbeat != before.heartbeat {
+            if let sent = sentMs[slave.ack.heartbeat] { host.elections.heard(from: member.id, sentMs: sent) }
+            rounds.check()
+        }
+        if slave.ack.members != before.members {
+            if membershipDriver.installed(by: member.id, slave.ack.members) { configureGate() }
+            inSync.membersChanged()
+        }
+        if slave.isMatched { matched(slave, member.id) }
+    }
+
+    private func countReachable() {
+        gate.look(
+            reachable: inSync.mayShrink ? Set(membershipDriver.configuration.holders) : Set(slaves.filter(\.isMatched).compactMap { $0.member?.id }))
+    }
+
+    /// A slave's log is known to be this one's, up to where it says.
+    package func matched(_ slave: SlaveConnection, _ id: NodeID) {
+        received[id] = slave.ack.received
+        // It may be the one that was missing: no client is refused until the next heartbeat for that.
+        if gate.isQuorumLost { countReachable() }
+        gate.acked(by: id, to: slave.ack.received)
+        membershipDriver.promote(id, keepsUp: slave.ack.received >= lastHeartbeatPosition)
+    }
+
+    private func commitmentMoved() { news.moved(to: gate.commitment) }
+
+    private func tellCommitment() {
+        for slave in slaves where !slave.isWitness { slave.tell(gate.commitment) }
+    }
+
+    package var writeRefusal: ReplyError? { gate.lossError }
+
+    var currentHeartbeat: Frame.Heartbeat {
+        Frame.Heartbeat(position: position, committed: gate.commitment, number: rounds.round, clockMs: WallClock.milliseconds(), nodes: nodes())
+    }
+
+    // MARK: Telling
+
+    /// Up to where the log goes that slaves are to have.
+    package var position: Position { takeover.map { Position($0.marker) } ?? context.applied.value }
+    /// Nothing waits for other nodes, and nothing is written that is not known here.
+    var isAllKnown: Bool { !gate.isWanted || gate.trackedWatermark >= logEnd }
+    /// Its own log's end, for who wants to lead in its place.
+    package var logEnd: Position { max(gate.ownDurable, position) }
+
+    package func stop() {
+        isStopped = true
+        membershipDriver.end()
+        context.loop.cancel(timer)
+        poll.stop()
+        rounds.close()
+        takeover?.end()
+        gate.close()
+        host.transactionIDs.rest()
+        host.snapshots.close("the node that gave it is no longer master")
+        for slave in slaves { slave.close(context.isStopping ? "this node is stopping" : "this node is no longer master") }
+        fanout.close()
+    }
+}

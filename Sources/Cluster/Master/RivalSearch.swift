@@ -1,0 +1,25 @@
+import ClusterModel
+import Consensus
+import EventLoop
+import NodeCore
+import NodeLogging
+import NodeStorage
+import PeerTransport
+
+/// A master by force looks whether those that it was made without have one of their own.
+extension MasterRole {
+    var isOutnumbered: Bool { context.membership.list.isOutnumbered(Set(slaves.compactMap { $0.member?.id } + [context.id])) }
+
+    /// Asks a member that is away whether it leads.
+    func lookForRival(_ id: NodeID) {
+        guard isOutnumbered, takeover == nil else { return }
+        host.elections.ask(id, .standing) { [weak self] rows in
+            guard let self, self.host.isLeading(as: self), self.host.elections.isLeader,
+                let answer = rows?.lazy.compactMap(PeerStanding.init).first, answer.leads, answer.id == id
+            else { return }
+            let timeoutMs = self.host.elections.electionTimeoutMs
+            guard self.forcedLead.saw(id, electionTimeoutMs: timeoutMs, nowMs: EventLoop.nowMs()) else { return }
+            self.host.giveWay(to: id)
+        }
+    }
+}

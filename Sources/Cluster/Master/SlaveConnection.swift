@@ -1,0 +1,260 @@
+package import ClusterModel
+package import Consensus
+package import Digests
+package import EventLoop
+import NodeConfig
+import NodeCore
+import NodeLogging
+import NodeStorage
+import PeerTransport
+package import Replication
+import TextProtocol
+
+/// The master's end of one slave's link: feeds the machine, does what it says.
+@LoopActor package final class SlaveConnection: ChannelHandler {
+    /// What the system has no room for yet, and is sent whatever comes after it.
+    private static let unsentBytesMax = 64 << 10
+
+    /// Held until the channel is gone: it may have something to tell until then.
+    private let master: MasterRole
+    private let channel: Channel
+    private var link: MasterLink
+    private var frames = FrameReader()
+    private lazy var flow = LogFlow(master.context, channel)
+    private var news = LinkNews()
+    package private(set) var member: Member?
+    /// Where it says that it is, once it has proved that it is of this cluster.
+    private var told: String?
+    private let host: PeerHost
+    package private(set) var feed: SlaveFeed?
+    /// A witness, which gets heartbeats and no log.
+    private var isAttending = false
+    package private(set) var ack = Frame.Ack(received: .start, applied: .start, state: "joining", heartbeat: 0)
+    /// Why the slave can't be fed; nil while it can.
+    package private(set) var gone: String?
+    /// Why this end closes the link, where it is known.
+    private var reason: String?
+
+    package init(_ master: MasterRole, _ channel: Channel) throws(Digests.NoRandomness) {
+        self.master = master
+        self.channel = channel
+        host = PeerHost(of: channel.descriptor)
+        let context = master.context
+        link = MasterLink(
+            context.linkIdentity(over: channel), master: context.id, epoch: master.host.elections.epoch, nonce: try Digests.random(32),
+            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: NodeProfile(layout: context.layout))
+        channel.highWater = Self.unsentBytesMax
+    }
+
+    package func begin(rest: [UInt8]) {
+        perform(link.opening)
+        rest.withUnsafeBytes { received($0) }
+    }
+
+    package func received(_ bytes: UnsafeRawBufferPointer) {
+        frames.append(bytes)
+        do throws(LinkRefusal) {
+            while channel.isOpen, let frame = try frames.next() { perform(link.received(frame, nowMs: EventLoop.nowMs())) }
+        } catch {
+            perform(link.refuse(error))
+        }
+    }
+
+    private func perform(_ actions: [MasterLink.Action]) {
+        for action in actions {
+            switch action {
+            case .send(let frame): channel.write { frame.encode(into: &$0) }
+            case .admit(let hello): admit(hello)
+            case .resume(let ends): resume(ends)
+            case .progressed(let ack):
+                let before = self.ack
+                self.ack = ack
+                // It was started again, as far as anybody can tell.
+                if before.isWithoutDatabase, !ack.isWithoutDatabase { master.host.spreadMemoryTables() }
+                master.progressed(self, since: before)
+                taken(ack.taken)
+            case .readIndex(let number): confirm(number)
+            case .close(let refusal):
+                master.context.log.warning("link to a slave ended", ["slave": name, "why": refusal.words])
+                reason = refusal.words
+                if refusal.reason == .silent, let member { master.host.slaveFellSilent(member.id) }
+                endFeeding()
+                channel.closeWhenSent()
+            case .peerRefused(let refusal):
+                reason = refusal.words
+                master.context.log.warning("a slave refused this master", ["slave": name, "why": refusal.words])
+                channel.close()
+            }
+        }
+    }
+
+    private var name: String { member.map { "\($0.id)@\($0.address)" } ?? told.map { "unknown@\($0)" } ?? "unknown at \(host)" }
+
+    private func admit(_ hello: Frame.Hello) {
+        told = hello.address
+        do throws(MembershipDriver.Problem) {
+            let member = try master.admit(hello)
+            self.member = member
+            master.host.unproven.leave(self)
+            perform(link.admitted(member.id))
+            master.context.log.notice(isWitness ? "witness joined" : "slave joined", ["slave": name])
+        } catch {
+            perform(link.refuse(error.told(to: hello)))
+        }
+    }
+
+    /// The slave told who wrote its log.
+    private func resume(_ ends: [GTID]) {
+        guard !isWitness else { return attend() }
+        guard let member else { return }
+        let point = ResumePoint(context: master.context, history: master.history, isTakingOver: master.takeover != nil)
+        point.find(for: ends, of: member) { [self] verdict in
+            guard channel.isOpen else { return }
+            switch verdict {
+            case .needsSnapshot(let why): isGone(at: Position(ends.last), why)
+            case .after(let common):
+                channel.write { Frame.resumeAt(common).encode(into: &$0) }
+                ship(after: common)
+            }
+        }
+    }
+
+    private func attend() {
+        channel.write { Frame.resumeAt(.start).encode(into: &$0) }
+        isAttending = true
+        tell(members: master.context.membership.text)
+        heartbeat(master.currentHeartbeat)
+    }
+
+    package var isWitness: Bool { member?.kind == .witness }
+
+    private func isGone(at position: Position, _ words: String) {
+        gone = words
+        if let member { master.gate.resumed(by: member.id, at: .start) }
+        master.context.log.error("the slave's position is not in this master's log", ["slave": name, "position": "\(position)", "why": words])
+        channel.write { Frame.gone(words).encode(into: &$0) }
+    }
+
+    private func ship(after position: Position) {
+        guard let member else { return }
+        let context = master.context
+        master.gate.resumed(by: member.id, at: position)
+        ack.received = position
+        let feed = SlaveFeed(
+            context, master.fanout, flow, after: position, serverID: member.id.rawValue, journal: master.journal)
+        feed.gone = { [weak self] words in self?.isGone(at: position, words) }
+        feed.matched = { [weak self] in if let self { self.master.matched(self, member.id) } }
+        self.feed = feed
+        tell(members: context.membership.text)
+        feed.begin()
+        heartbeat(master.currentHeartbeat)
+        context.log.notice("slave streaming", ["slave": name, "after": "\(position)"])
+    }
+
+    /// Its log is known to be this master's, up to where it is.
+    var isMatched: Bool { isReceiving && (isAttending || feed?.hasFormat ?? false) }
+
+    package var isReceiving: Bool { (feed != nil || isAttending) && gone == nil && channel.isOpen }
+
+    package func tell(members text: String) {
+        guard isReceiving else { return }
+        news.members = text
+        sendNews()
+    }
+
+    package func tell(_ commitment: Commitment) {
+        guard isReceiving else { return }
+        news.committed = commitment
+        sendNews()
+    }
+
+    /// The newest protocol version that the slave speaks.
+    var version: ProtocolVersion { link.slaveVersion }
+
+    /// The problem that the slave reports for `health`.
+    var problem: String? { link.slaveProfile?.problem }
+
+    func tell(_ profile: NodeProfile) { if channel.isOpen, !channel.isFull { perform(link.profileChanged(to: profile)) } }
+
+    private func sendNews() {
+        guard !channel.isFull else { return }
+        for frame in news.take() { channel.write { frame.encode(into: &$0) } }
+    }
+
+    /// The slave has taken so much of the log.
+    private func taken(_ bytes: UInt64) {
+        guard flow.taken(bytes) else { return perform(link.refuse(LinkRefusal(.badFrame, "the slave says it has taken more than was sent"))) }
+        if flow.goOn() { feed?.drained() }
+    }
+
+    private func endFeeding() { feed?.close() }
+
+    private func confirm(_ number: UInt64) {
+        master.confirmedPosition { [weak self] result in
+            // Who asked has a deadline: a link that takes nothing is not to keep the answers.
+            guard let self, self.isReceiving, !self.channel.isFull else { return }
+            let answer: Frame =
+                switch result {
+                case .success(let position): .readAnswer(number, position, refusal: "")
+                case .failure(let error): .readAnswer(number, .start, refusal: String(decoding: error.message, as: UTF8.self))
+                }
+            self.channel.write { answer.encode(into: &$0) }
+        }
+    }
+
+    /// In the slave's own words.
+    private var stateWord: String { String(ack.state.prefix { $0 != " " }) }
+
+    /// Why its database can't apply what it receives; nil: it can, as far as it told.
+    package var applyTrouble: String? {
+        let words = ack.state.split(separator: " ", maxSplits: 1)
+        return words.first == "apply-failed" ? words.dropFirst().first.map(String.init) ?? "its .status says why" : nil
+    }
+
+    package func refuse(_ words: String) { perform(link.refuse(LinkRefusal(.removed, words))) }
+
+    package func heartbeat(_ heartbeat: Frame.Heartbeat) {
+        perform(link.ticked(nowMs: EventLoop.nowMs()))
+        guard member != nil, channel.isOpen else { return }
+        news.heartbeat = heartbeat
+        sendNews()
+    }
+
+    package func status(master position: Position, lag: inout LagTracker) -> NodeStatus? {
+        guard let member else { return nil }
+        let now = EventLoop.nowMs()
+        let state = gone != nil ? "needs-snapshot" : stateWord
+        return NodeStatus(
+            id: member.id, role: isWitness ? .witness : .slave, address: member.address.description, state: state, received: ack.received,
+            applied: ack.applied, lagMs: isWitness ? nil : lag.lagMs(of: ack.applied, master: position, nowMs: now),
+            lastSeenMs: lastSeenMs(nowMs: now))
+    }
+
+    package func lastSeenMs(nowMs: Int) -> Int { link.lastSeenMs(nowMs: nowMs) }
+
+    package func drained() {
+        sendNews()
+        if flow.goOn() { feed?.drained() }
+    }
+
+    package func inputEnded() { close("the slave closed the link") }
+
+    package func ended(_ end: ChannelEnd) {
+        endFeeding()
+        if member != nil { master.context.log.notice("slave left", ["slave": name, "why": reason ?? end.description]) }
+        master.ended(self)
+    }
+
+    package func close(_ why: String) {
+        reason = reason ?? why
+        endFeeding()
+        channel.close()
+    }
+}
+
+extension Frame.Ack {
+    /// The slave's database is not there, or it is not known to be.
+    fileprivate var isWithoutDatabase: Bool {
+        ["joining", "rejoining", "taking-snapshot", "database-down", "database-failed"].contains(state.prefix { $0 != " " })
+    }
+}

@@ -1,0 +1,329 @@
+package import ClusterModel
+package import Consensus
+package import EventLoop
+import NodeConfig
+package import NodeCore
+import NodeLogging
+import NodeStorage
+package import Replication
+import SystemIO
+package import Telemetry
+
+/// What an election asks of its node, and has it do.
+@LoopActor package protocol ElectionHost: AnyObject {
+    /// What of this node counts; nil while its log is not known.
+    var standing: Standing? { get }
+    /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
+    func standing(isAsked: Bool) -> Standing?
+    /// That epoch is on disk.
+    func began(_ epoch: Epoch)
+    /// This node won that epoch.
+    func lead(_ epoch: Epoch)
+    /// It follows that one; nil: nobody is known to lead.
+    func follow(_ leader: NodeID?, _ epoch: Epoch)
+    /// It led, and does no more.
+    func stopLeading(_ epoch: Epoch, _ why: StepDown)
+    /// Another node's list of the members.
+    func install(members text: String)
+    /// A witness has it kept who is in sync; what is on disk after that, or nil where nothing could be stored.
+    func keep(_ record: InSyncRecord) -> InSyncRecord?
+}
+
+/// This node's part in finding a leader: feeds the election, does what it says, talks to the others.
+@LoopActor package final class ElectionDriver {
+    private let context: NodeContext
+    private unowned let host: any ElectionHost
+    private var election: Election
+    private var lines: [NodeID: PeerLine] = [:]
+    private var places = MemberAddresses()
+    private var timer: TimerID?
+    private var lastHeardMs = 0
+    /// When this node last followed or was a leader; nil: not since it started.
+    private var ledMs: Int?
+    package private(set) var loss: MasterLoss
+    private var isStopped = false
+    /// The disk holds what this node must remember. While it does not, nothing is promised to anybody.
+    private var isStored: Bool { context.directory.state.hardState == election.hardState }
+
+    package init(_ context: NodeContext, for host: any ElectionHost, seed: UInt64) {
+        self.context = context
+        self.host = host
+        loss = MasterLoss(timeoutMs: context.settings.failover.electionTimeoutMs)
+        election = Election(
+            own: context.id, hardState: context.directory.state.hardState, electionTimeoutMs: context.settings.failover.electionTimeoutMs, seed: seed,
+            nowMs: EventLoop.nowMs())
+    }
+
+    package var epoch: Epoch { election.epoch }
+    package var leader: NodeID? { election.leader }
+    package var isLeader: Bool { election.isLeader }
+    package var votes: Set<NodeID> { election.votes }
+    package var electionTimeoutMs: Int { election.electionTimeoutMs }
+
+    package func start() { schedule() }
+
+    package func stop() {
+        isStopped = true
+        context.loop.cancel(timer)
+        for line in lines.values { line.close() }
+        lines = [:]
+    }
+
+    /// The node was given its number: it is somebody now.
+    package func named() {
+        election = Election(
+            own: context.id, hardState: election.hardState, electionTimeoutMs: election.electionTimeoutMs, seed: .random(in: .min ... .max),
+            nowMs: EventLoop.nowMs())
+    }
+
+    // MARK: Events
+
+    /// Nobody elected it, and nobody need to.
+    package func leadUnelected() {
+        election.leadUnelected(nowMs: EventLoop.nowMs())
+        schedule()
+    }
+
+    /// Data came over the leader's link.
+    package func heardLeader(_ id: NodeID, epoch: Epoch) {
+        let now = EventLoop.nowMs()
+        // Each piece of a stream tells the same.
+        guard now != lastHeardMs || election.leader != id || epoch != election.epoch else { return }
+        (lastHeardMs, ledMs) = (now, now)
+        loss.heard(id, nowMs: now)
+        // That an election is due later is seen when the timer looks; here events pass.
+        let actions = election.heardLeader(id, epoch: epoch, nowMs: now)
+        if !actions.isEmpty { perform(actions) }
+    }
+
+    package func leaderGone(_ id: NodeID) {
+        loss.gone(id, nowMs: EventLoop.nowMs())
+        perform(election.leaderGone(id, nowMs: EventLoop.nowMs()))
+    }
+
+    /// A follower answered the heartbeat that was sent to it then.
+    package func heard(from id: NodeID, sentMs: Int) { election.heard(from: id, sentMs: sentMs) }
+
+    package func saw(_ epoch: Epoch) { perform(election.saw(epoch, nowMs: EventLoop.nowMs())) }
+    package func resign(_ why: StepDown) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
+
+    /// See `ElectionAsk.handsOver`.
+    package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
+        ask(id, .handsOver(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
+        perform(election.handOver(to: id))
+    }
+
+    /// An operator wants this node to be master. False when it can't stand.
+    package func stand() -> Bool {
+        guard let standing = host.standing else { return false }
+        perform(election.stand(nowMs: EventLoop.nowMs(), standing: standing))
+        return true
+    }
+
+    package func leadByForce() { perform(election.leadByForce(nowMs: EventLoop.nowMs())) }
+
+    private func tick() {
+        guard !isStopped else { return }
+        defer { schedule() }
+        guard let standing = host.standing, mayPromise() else { return }
+        // A leader that nobody would follow in office stays: reads and writes have their own conditions.
+        if election.isLeader, !context.electsByItself { return }
+        perform(election.ticked(nowMs: EventLoop.nowMs(), standing: standing))
+    }
+
+    private func schedule() {
+        guard !isStopped else { return }
+        context.loop.cancel(timer)
+        // What is due can't be done without a standing, nor without a disk; it is looked at again now and then.
+        let isIdle = election.isLeader || host.standing == nil || !isStored
+        let rest = isIdle ? .max : election.dueMs - EventLoop.nowMs()
+        timer = context.loop.after(milliseconds: max(1, min(rest, election.electionTimeoutMs / 8))) { [weak self] in self?.tick() }
+    }
+
+    // MARK: Actions
+
+    private func perform(_ actions: [Election.Action]) {
+        _ = perform(actions, answering: nil)
+        schedule()
+    }
+
+    /// Does them in order; what is for `asker` is given back as the answer to what it asked.
+    private func perform(_ actions: [Election.Action], answering asker: NodeID?) -> [[String?]] {
+        var answer: [[String?]] = []
+        var isOnDisk = true
+        for action in actions {
+            switch action {
+            case .persist(let state):
+                isOnDisk = keep(state)
+                host.began(state.epoch)
+            case .send(let message, let to):
+                guard isOnDisk else { continue }
+                if to == asker, !message.isQuestion { answer.append(fields(message)) } else { send(message, to: to) }
+            case .lead(let epoch): if isOnDisk { host.lead(epoch) } else { resign(.stopping) }
+            case .follow(let leader, let epoch): host.follow(leader, epoch)
+            case .stopLeading(let epoch, let why):
+                ledMs = EventLoop.nowMs()
+                loss.steppedDown(context.id, nowMs: EventLoop.nowMs())
+                host.stopLeading(epoch, why)
+            }
+        }
+        return answer
+    }
+
+    private func keep(_ state: HardState) -> Bool {
+        do throws(SystemError) {
+            try context.directory.keep(state)
+            return true
+        } catch {
+            context.log.error("the epoch or a vote can't be stored, so this node neither votes nor follows", ["error": "\(error)"])
+            return false
+        }
+    }
+
+    /// Stores what could not be stored before; false when that fails again.
+    package func mayPromise() -> Bool { isStored || keep(election.hardState) }
+
+    private func fields(_ message: ElectionMessage) -> [String?] {
+        switch message {
+        case .voteReply(let reply): reply.fields
+        case .configuration: ElectionAsk.members(context.membership.text).fields
+        case .voteRequest(let request): ElectionAsk.vote(request).fields
+        case .timeoutNow(let epoch): ElectionAsk.timeoutNow(epoch).fields
+        }
+    }
+
+    private func send(_ message: ElectionMessage, to id: NodeID) {
+        guard let ask = ElectionAsk(fields(message)) else { return }
+        self.ask(id, ask) { [weak self] rows in
+            guard let self, let rows else { return }
+            self.answered(rows, by: id)
+        }
+    }
+
+    private func answered(_ rows: [[String?]], by id: NodeID) {
+        for row in rows {
+            if let reply = VoteReply(row) {
+                context.log.debug("a node answered for its vote", ["node": "\(id)", "epoch": "\(reply.asked)", "granted": "\(reply.isGranted)"])
+                guard let standing = host.standing else { continue }
+                perform(election.received(reply, from: id, nowMs: EventLoop.nowMs(), standing: standing))
+            } else if case .members(let text)? = ElectionAsk(row) {
+                host.install(members: text)
+            }
+        }
+    }
+
+    // MARK: Asking and answering
+
+    /// Asks another member; `done` hears the rows of its answer, or nil.
+    package func ask(_ id: NodeID, _ ask: ElectionAsk, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+        guard let line = line(to: id) else { return done(nil) }
+        line.ask(ask.fields, milliseconds: election.electionTimeoutMs) { [weak self] rows in
+            if rows == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.places.failed(id, at: place) }
+            done(rows)
+        }
+    }
+
+    private func line(to id: NodeID) -> PeerLine? {
+        guard let member = context.membership.configuration.member(id), id != context.id, !isStopped else { return nil }
+        let place = places.next(member)
+        let address = place.description
+        if let line = lines[id], line.address == address { return line }
+        lines[id]?.close()
+        let line = PeerLine(context, id, address) { [weak self] in self?.places.learned(member, at: place) }
+        lines[id] = line
+        return line
+    }
+
+    // MARK: Where they are
+
+    package func address(of member: Member) -> NodeAddress { places.address(of: member) }
+
+    /// A node that proved who it is.
+    package func met(_ peer: Frame.Hello) {
+        guard let member = context.membership.configuration.members.first(where: { $0.uuid == peer.uuid }), let address = NodeAddress(peer.address)
+        else { return }
+        places.learned(member, at: address)
+    }
+
+    package func missed(_ member: Member) { places.missed(member, master: context.settings.master) }
+
+    // MARK: Leading
+
+    /// This node leads, and tells one that has no link to it.
+    package func announce(to id: NodeID, byForce: Bool) {
+        ask(id, .leads(epoch, byForce: byForce)) { [weak self] rows in
+            guard let self, let row = rows?.first else { return }
+            if let text = row.first ?? nil, let epoch = Epoch(told: text) { return self.saw(epoch) }
+            // It goes by another list, in which this node is not.
+            if case .members(let text)? = ElectionAsk(row) { self.compare(text, of: id) }
+        }
+    }
+
+    /// An operator made another node master without this one and others. These have a master, or had one a moment ago and choose the next.
+    private var goesOnWithoutForced: Bool {
+        guard context.electsByItself, !context.membership.list.isForced else { return false }
+        return leader != nil || ledMs.map { EventLoop.nowMs() - $0 < 5 * electionTimeoutMs } ?? false
+    }
+
+    /// Of two lists the newer counts, whoever has it.
+    private func compare(_ text: String, of id: NodeID) {
+        guard let theirs = Membership.parse(text), theirs.configuration.stamp < context.membership.configuration.stamp else { return }
+        ask(id, .members(context.membership.text)) { _ in }
+    }
+
+    /// What a peer is told that asks about leadership; nil when it asks about something else.
+    package func answer(_ fields: [String?], from id: NodeID, uuid: String) -> [[String?]]? {
+        guard let ask = ElectionAsk(fields) else { return nil }
+        defer { schedule() }
+        if case .members(let text) = ask {
+            host.install(members: text)
+            return []
+        }
+        // One of the two does not know the other's list.
+        guard context.membership.list.hears(id, uuid: uuid, own: context.id) else {
+            return context.directory.state.gaveWay ? [] : [ElectionAsk.members(context.membership.text).fields]
+        }
+        let now = EventLoop.nowMs()
+        switch ask {
+        case .vote(let request):
+            guard let standing = host.standing, mayPromise() else { return [] }
+            return perform(election.received(request, from: id, nowMs: now, standing: standing), answering: id)
+        case .timeoutNow(let epoch):
+            guard let standing = host.standing(isAsked: true) else { return [] }
+            return perform(election.timeoutNow(epoch, from: id, nowMs: now, standing: standing), answering: id)
+        case .handsOver(let waitedMs, let trouble):
+            loss.handedOver(waitedMs: Int(waitedMs), trouble: trouble, nowMs: now)
+            return []
+        case .leads(let epoch, let byForce):
+            if byForce, leader != id, goesOnWithoutForced { return [] }
+            // Whether the master by force gives way to them shows when they lead for a while: see `ForcedLead`. Until then they need not know of it.
+            if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isForced { return [] }
+            if epoch >= election.epoch { perform(election.heardLeader(id, epoch: epoch, nowMs: now)) }
+            return [["\(election.epoch)"]]
+        case .members: return []
+        case .record(let record):
+            // Of a leader of this epoch, or a later one that has not been heard of yet.
+            perform(election.heardLeader(id, epoch: record.epoch, nowMs: now))
+            guard record.epoch == election.epoch, context.isWitness, mayPromise() else { return [["\(election.epoch)"]] }
+            return [["\(election.epoch)"], host.keep(record).map { ElectionAsk.record($0).fields } ?? []]
+        case .standing:
+            // Who asks may be where nobody looks for it, and not know where the others are.
+            return [
+                PeerStanding(
+                    id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, host.standing
+                ).fields,
+                ElectionAsk.members(context.membership.text).fields,
+            ]
+        }
+    }
+}
+
+extension ElectionMessage {
+    /// It wants an answer itself, so it is asked for on a line of its own, also of a node that waits for an answer.
+    fileprivate var isQuestion: Bool {
+        switch self {
+        case .voteRequest, .timeoutNow: true
+        case .voteReply, .configuration: false
+        }
+    }
+}

@@ -1,0 +1,188 @@
+import BinlogFormat
+package import ClusterModel
+import Consensus
+package import EventLoop
+import NodeConfig
+package import NodeCore
+import NodeLogging
+package import NodeStorage
+package import Replication
+import Telemetry
+import TextProtocol
+
+/// A slave's end of the link to its master: receives into the journal what comes.
+@LoopActor package final class MasterConnection: Follower {
+    /// What may wait for the journal before the master is to send no more.
+    private static let pendingBytesMax = 8 << 20
+
+    private unowned let slave: SlaveRole
+    private let journal: Journal
+    package private(set) lazy var link = LeaderLink(host, for: self)
+    package var asked = AskedReads()
+    /// A snapshot is taken: over the link this node only hears and tells how far everybody is.
+    private var isSuspended = false
+    /// Why the journal could not be written, until it can.
+    private var journalTrouble: String?
+
+    package init(_ slave: SlaveRole, _ journal: Journal) {
+        self.slave = slave
+        self.journal = journal
+    }
+
+    package var context: NodeContext { slave.context }
+    package var host: any FollowingHost { slave.host }
+    package var ack: Frame.Ack { slave.ack }
+
+    package func hungUp() {
+        journal.add(.dropOpenGroup)
+        slave.shortLog.linkEnded()
+        let replica = slave.replica
+        journal.settled { replica.linkEnded() }
+        failAsked()
+    }
+
+    /// Receives nothing before `resume()`.
+    func suspend() { if !isSuspended { linkAnew(suspended: true) } }
+
+    package func resume() { if isSuspended { linkAnew(suspended: false) } }
+
+    private func linkAnew(suspended: Bool) {
+        isSuspended = suspended
+        link.linkAnew()
+    }
+
+    // MARK: Frames
+
+    /// The disk is slower than the link: the log waits with the master. The journal is full: it waits until the database has applied some.
+    private func checkPressure() {
+        // What is whole in the newest file alone can't be purged by waiting.
+        let canShrink = journal.index.segments.count > 1
+        let isFull =
+            journal.pendingBytes > Self.pendingBytesMax
+            || (link.state == .receiving && canShrink && journal.index.totalBytes > context.settings.replication.journalBytesMax)
+        link.holdBack(isFull)
+    }
+
+    /// The journal wrote or purged some.
+    func journalMoved() {
+        if link.isHeldBack { checkPressure() }
+    }
+
+    package func perform(_ action: SlaveLink.Action) {
+        switch action {
+        case .resumeAt(let common): resumed(after: common)
+        case .format(let format): journal.add(.format(format))
+        case .append(let bytes, let through, let wholeBytes):
+            journal.add(.append(bytes, through: through, wholeBytes: wholeBytes))
+            checkPressure()
+        case .dropOpenGroup: journal.add(.dropOpenGroup)
+        case .heard:
+            slave.checkCaughtUp()
+            slave.considerSnapshot()
+        case .readAnswer(let number, let position, let refusal): answered(number, position, refusal)
+        case .committed(let commitment): slave.committed(commitment)
+        case .gone(let why): gone(why)
+        case .send, .joined, .members, .close: break  // the link's own
+        }
+    }
+
+    package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) { slave.named(id, done) }
+
+    package func joined() {
+        guard !isSuspended else { return link.watch() }
+        let current = link.channel
+        // What was on its way to the disk for an earlier link must be there, or gone, before this one goes on from it.
+        journal.settled { [weak self] in
+            guard let self, self.link.channel === current, current?.isOpen == true else { return }
+            self.link.resume(self.journal.history.runs.compactMap(\.end.gtid))
+        }
+    }
+
+    /// The two logs have this in common: what the journal has beyond it was never acknowledged to anybody.
+    private func resumed(after common: Position) {
+        let epoch = link.epoch
+        guard let leader = link.leader else { return }
+        let current = link.channel
+        switch LogMatch(common: common, logEnd: journal.written, applied: context.applied.value) {
+        case .same: matched()
+        case .diverged(let common, let applied):
+            let why = "this node has applied \(applied), and its log parts from the master's after \(common)"
+            // What only one has was acknowledged to nobody, or was given up with an earlier master.
+            if context.electsByItself || Epoch.first < epoch { slave.diverged(why) }
+            return gone(why)
+        case .cut(let position):
+            let path = "\(context.directory.path)/cut-off/after-\(position).binlog"
+            journal.cut(to: position, savingTo: path) { [weak self] result in
+                guard let self, current != nil, self.link.channel === current else { return }
+                switch result {
+                case .success(let cut):
+                    self.context.measures.takenBack += Int(cut.transactions)
+                    let count = "\(cut.transactions) transaction\(cut.transactions == 1 ? "" : "s")"
+                    self.context.log.record(
+                        Incident.takenBack,
+                        [
+                            "transactions": "\(cut.transactions)", "after": "\(position)", "first": cut.first.map { "\($0)" } ?? "-",
+                            "last": cut.last.map { "\($0)" } ?? "-", "saved": cut.savedTo ?? "-", "epoch": "\(epoch)",
+                            "reason": "epoch \(epoch) of node \(leader) began without it",
+                            "summary": "\(count) taken back on node \(self.context.id), kept in \(cut.savedTo ?? "no file")",
+                        ], as: .warning)
+                    self.matched()
+                case .failure(let problem):
+                    guard case .notHeld = problem else { return self.journalFailed(problem) }
+                    let why = "its journal can't be cut after \(position): \(problem)"
+                    if self.context.electsByItself { self.slave.diverged(why) }
+                    self.gone(why)
+                }
+            }
+        }
+    }
+
+    private func matched() {
+        link.matched(isSound: journalTrouble == nil)
+        // With a full disk it gets here five times a second.
+        if journalTrouble == nil {
+            context.log.record("receiving from the master", ["master": "\(link.address?.description ?? "-")", "after": "\(journal.written)"])
+        }
+        slave.replica.startDatabaseIfSettled()
+        link.tell()
+        link.takeFrames()
+    }
+
+    private func gone(_ why: String) {
+        link.state = .gone(why)
+        // Its database waits for a verdict that no such master will give.
+        if slave.replica.isWaitingForVerdict { slave.diverged(why) }
+        context.log.warning("the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.written)", "why": why])
+        link.tell()
+        slave.considerSnapshot()
+    }
+
+    // MARK: The journal
+
+    /// The journal begins again: what the link would go on with does not follow.
+    func journalReplaced() {
+        if link.isConnected { link.lost("the journal begins again") }
+    }
+
+    func journalBecameDurable() {
+        if journalTrouble != nil {
+            context.log.notice("the journal is written again")
+            journalTrouble = nil
+        }
+        link.tell()
+    }
+
+    func journalFailed(_ problem: JournalProblem) {
+        // Each attempt fails the same way until somebody makes room.
+        if journalTrouble != problem.description { context.log.error("the journal can't be written", ["error": problem.description]) }
+        journalTrouble = problem.description
+        link.state = .journalFailed(problem.description)
+        link.lost(problem.description)
+    }
+
+    package func stop() {
+        link.stop()
+        // Who writes on must not do so within a transaction that broke off.
+        journal.add(.dropOpenGroup)
+    }
+}

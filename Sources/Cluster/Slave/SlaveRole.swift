@@ -1,0 +1,342 @@
+import BinlogFormat
+package import ClusterModel
+import Consensus
+package import EventLoop
+import MariaDBConnector
+import NodeConfig
+package import NodeCore
+import NodeLogging
+package import NodeStorage
+package import Replication
+package import Snapshots
+import Telemetry
+package import TextProtocol
+
+/// What a node does that follows a master, or looks for one: receives the master's events into its journal, and has its database apply them from there.
+@LoopActor package final class SlaveRole: FollowingRole {
+    private static let tickMs = 500
+    /// A database that has more to apply and gets no further for so long is not catching up.
+    private static let stalledMs = 3000
+    /// A frame's text holds 1 KiB.
+    private static let causeBytesMax = 900
+
+    package let context: NodeContext
+    package unowned let host: any FollowingHost
+    package let role = Role.slave
+    package let replica: Replica
+    package private(set) lazy var snapshot = SlaveSnapshot(context, for: self)
+    package private(set) lazy var rebuilding = Rebuilding(self)
+    package private(set) lazy var shortLog = ShortLog(self)
+    package private(set) lazy var master = MasterConnection(self, journal)
+    private var timer: TimerID?
+    /// Nobody reads it yet; a slave that became master would need it for the others.
+    private lazy var binlog = BinlogPurge(context) { [unowned self] in
+        link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(\.received).min() ?? .start
+    }
+    private var whenCaughtUp: (@LoopActor () -> Void)?
+    private var freshness = Freshness()
+    private var backlog = Backlog()
+    /// Where the database was at the last tick, and since when it is there with more to apply.
+    private var standstill = (position: Position.start, sinceMs: EventLoop.nowMs())
+    package let writeRefusal: ReplyError? = nil
+    package var link: LeaderLink { master.link }
+    package var journal: Journal { replica.journal }
+    package var isDatabaseUp: Bool { replica.isDatabaseUp }
+
+    /// - Parameter master: where to look for the master first; nil: it will say so itself.
+    package init(_ host: any FollowingHost, _ replica: Replica, master: NodeAddress?) {
+        context = host.context
+        self.host = host
+        self.replica = replica
+        replica.takesOverAgain()
+        replica.settle = { [weak self] done in if let self { self.snapshot.settle(done) } else { done(nil) } }
+        replica.applies = { [weak self] done in if let self { self.applies(done) } else { done(nil) } }
+        replica.moved = { [weak self] in
+            guard let self else { return }
+            self.freshness.applied(self.context.applied.value)
+            self.link.tell()
+        }
+        replica.journalReplaced = { [weak self] in self?.master.journalReplaced() }
+        replica.diverged = { [weak self] in self?.diverged($0) }
+        replica.looked = { [weak self] in
+            self?.rebuilding.looked($0)
+            // The master must not choose it as the next one.
+            if $0 != nil { self?.link.tell() }
+        }
+        snapshot.rebuilt = { [weak self] in self?.rebuilding.ended($0, isInUse: $1) }
+        journal.becameDurable = { [weak self] in
+            // First of all the master: a commit waits for that.
+            self?.master.journalBecameDurable()
+            self?.replica.becameDurable()
+        }
+        journal.synced = { [context] in context.measures.syncs.add(microseconds: Int($0 / 1000)) }
+        journal.drained = { [weak self] in self?.master.journalMoved() }
+        journal.failed = { [weak self] in self?.master.journalFailed($0) }
+        if let master { link.follow(master) }
+        tickLater()
+    }
+
+    /// Looks for its master, and starts the database as soon as that may run.
+    package func begin() {
+        replica.startDatabaseIfSettled()
+        // Without a database's word an empty journal does not know where it ends.
+        if replica.isLogKnown || replica.isGivenUp { link.begin() }
+    }
+
+    // MARK: The database
+
+    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
+        replica.databaseIsUp(done)
+    }
+
+    private func applies(_ done: @escaping @LoopActor (String?) -> Void) {
+        link.begin()
+        if !snapshot.isUnderWay { master.resume() }
+        // A slave that has nothing yet would answer that there is nothing: it serves once it has what its master has.
+        guard context.applied.value == .start else { return done(nil) }
+        let earlier = whenCaughtUp
+        whenCaughtUp = {
+            earlier?()
+            done(nil)
+        }
+    }
+
+    package func databaseFailed(_ why: String) -> Bool {
+        if snapshot.databaseFailed(why) { return true }
+        if context.directory.state.unsettled != nil {
+            diverged("its database can't give up what only it has: \(why.prefix(300))")
+            return true
+        }
+        // Of a cluster that knows it, a node votes and keeps the log without a database, too.
+        guard context.membership.configuration.voters.contains(context.id), context.settings.database.mode == .private else { return false }
+        rebuilding.databaseFailed(why)
+        return true
+    }
+
+    /// The database has what the cluster has not, so it is built again.
+    package func diverged(_ why: String) {
+        context.log.record("this node's database parted from the cluster; it is built again from a snapshot", ["why": why], as: .error)
+        snapshot.isNeeded(why)
+        considerSnapshot()
+    }
+
+    package var notReady: ReplyError? {
+        if let error = snapshot.notReady { return error }
+        if let words = rebuilding.databaseWords { return ReplyError(.databaseDown, words) }
+        guard replica.isWaitingForVerdict else { return nil }
+        return ReplyError(.notReady, "this node was master, and finds out what became of its last writes before it serves; try again shortly")
+    }
+
+    package func databaseIsDown() {
+        whenCaughtUp = nil
+        snapshot.databaseIsDown()
+        replica.databaseIsDown()
+        link.tell()
+    }
+
+    // MARK: The link
+
+    /// This node has another number.
+    package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) {
+        guard isDatabaseUp else { return done() }
+        context.control.query("SET GLOBAL server_id=\(WriterID.idle(id))") { _ in done() }
+    }
+
+    /// Who this node is, to whoever gives a snapshot.
+    package func hello() throws -> Frame.Hello { try context.hello() }
+
+    package var ack: Frame.Ack {
+        Frame.Ack(
+            received: journal.received, applied: context.applied.value, state: ackState, heartbeat: link.heardHeartbeat,
+            members: "\(context.membership.configuration.stamp)")
+    }
+
+    /// The word, and after a blank why it can't apply, where that is so.
+    private var ackState: String {
+        guard let trouble = replica.trouble else { return stateWord }
+        return String(decoding: "\(stateWord) \(trouble.description)".replacing("\n", with: " ").utf8.prefix(Self.causeBytesMax), as: UTF8.self)
+    }
+
+    /// The master told how far it is, or the database got further.
+    func checkCaughtUp() {
+        if let heartbeat = link.lastHeartbeat { freshness.heard(heartbeat.position, nowMs: link.lastHeartbeatMs) }
+        freshness.applied(context.applied.value)
+        shortLog.look()
+        guard let ready = whenCaughtUp, let goal = link.lastHeartbeat?.position, goal <= context.applied.value else { return }
+        whenCaughtUp = nil
+        ready()
+    }
+
+    package func committed(_ new: Commitment) { replica.committed(new) }
+
+    // MARK: Time
+
+    private func tickLater() {
+        timer = context.loop.after(milliseconds: Self.tickMs) { [weak self] in self?.tick() }
+    }
+
+    private func tick() {
+        link.tick()
+        snapshot.tick()
+        host.snapshots.tick()
+        link.tell()
+        checkCaughtUp()
+        backlog.look(at: journal.index, applied: context.applied.value)
+        let applied = context.applied.value
+        let hasWork = isDatabaseUp && applied < replica.mayApply && !replica.applyHold.isHolding
+        if applied != standstill.position || !hasWork { standstill = (applied, EventLoop.nowMs()) }
+        replica.purge()
+        if case .receiving = link.state, replica.isReconciled { snapshot.isFollowing() }
+        if isDatabaseUp { binlog.tick() }
+        tickLater()
+    }
+
+    // MARK: Telling
+
+    package func linkArrived(_ channel: Channel, rest: [UInt8]) {
+        host.refuseLink(channel, of: "slave")
+    }
+
+    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { master.ask(done) }
+    package var stalenessMs: Int? { freshness.stalenessMs(nowMs: EventLoop.nowMs()) }
+
+    /// A master knows no times from before it became one, so what it tells may be too little. Nil: it has not caught up since its start.
+    package func lagMs(told: Int?) -> Int? {
+        guard context.applied.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
+        return stalenessMs.map { max(told ?? 0, $0 - Self.tickMs) }
+    }
+
+    /// Why it can't be elected though it follows.
+    package var shortLogWords: String? { shortLog.health }
+
+    /// How much of what its master told of last it has not applied, estimated; nil: not known.
+    package func lagBytes() -> Int? {
+        var now = backlog
+        now.look(at: journal.index, applied: context.applied.value)
+        return link.lastHeartbeat.flatMap { now.bytes(from: context.applied.value, to: $0.position) }
+    }
+
+    /// Commits wait for a quorum that this node's journal counts for.
+    package var isSynchronous: Bool {
+        link.state == .receiving && replica.commitment != .all && context.membership.configuration.holders.contains(context.id)
+    }
+
+    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
+        done(.failure(ReplyError(.notMaster, "only the master removes nodes; it is at \(host.masterWords)")))
+    }
+
+    package var stateWord: String {
+        if replica.trouble != nil { return "apply-failed" }
+        if snapshot.isUnderWay { return "taking-snapshot" }
+        if replica.isWaitingForVerdict { return "rejoining" }
+        guard isDatabaseUp else { return rebuilding.databaseWords == nil ? "database-down" : "database-failed" }
+        if let trouble = context.probe.trouble { return trouble.stateWord }
+        guard case .receiving = link.state else { return link.state.word }
+        let behind = context.applied.value < replica.mayApply || journal.written < (link.lastHeartbeat?.position ?? .start)
+        return behind ? "catching-up" : "streaming"
+    }
+
+    package func nodes() -> [NodeStatus] {
+        let all = link.lastHeartbeat?.nodes ?? []
+        let told = all.first { $0.id == context.id }
+        let own = NodeStatus(
+            id: context.id, role: .slave, address: context.address, state: stateWord, received: journal.received, applied: context.applied.value,
+            lagMs: told?.lagMs, lastSeenMs: 0)
+        return all.heard(
+            msAgo: link.lastHeartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.isHeard, own: own)
+    }
+
+    package func statusRows() -> [[String?]] {
+        var rows: [[String?]] = [
+            ["received", "\(journal.received)"], ["committed", commitmentWords], ["applied", "\(context.applied.value)"],
+            ["link", linkWords], ["link.received_bytes", "\(link.receivedBytes)"], ["applier", applierWords],
+            ["journal.files", "\(journal.index.segments.count)"], ["journal.bytes", "\(journal.index.totalBytes)"],
+        ]
+        rows += shortLog.statusRows + snapshot.statusRows + rebuilding.statusRows
+        if let heartbeat = link.lastHeartbeat {
+            rows.append(["master.position", "\(heartbeat.position)"])
+            rows.append(["master.last_heard_ms", "\(EventLoop.nowMs() - link.lastHeartbeatMs)"])
+        }
+        if let lag = nodes().first(where: { $0.id == context.id })?.lagMs { rows.append(["lag_ms", "\(lag)"]) }
+        return rows + host.snapshots.statusRows + binlog.statusRows
+    }
+
+    private var commitmentWords: String {
+        switch replica.commitment {
+        case .all: "\(journal.received)"
+        case .upTo(let position): "\(position)"
+        }
+    }
+
+    private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
+
+    private var linkWords: String {
+        if let words = snapshot.words { return "taking-snapshot: \(words)" }
+        return switch link.state {
+        case .connecting: "connecting to \(masterWords)"
+        case .receiving: "receiving from \(masterWords)"
+        case .away(let why), .refused(let why), .journalFailed(let why): "\(link.state.word): \(why)"
+        case .gone(let why): "needs-snapshot: \(snapshot.trouble ?? why)"
+        }
+    }
+
+    private var applierWords: String {
+        switch replica.applierState {
+        case .stopped: "stopped"
+        case .running: "running"
+        case .failed(let trouble): "failed: \(trouble.description)"
+        }
+    }
+
+    package var health: String {
+        guard let lost = shortLog.health else { return healthOfLink }
+        // The rest may say that all is well.
+        if case .receiving = link.state, snapshot.words == nil, replica.trouble == nil { return lost }
+        return lost + " " + healthOfLink
+    }
+
+    private var healthOfLink: String {
+        if let trouble = replica.trouble {
+            return "This slave's database does not apply what it receives: \(trouble.description). \(rebuilding.remedy(trouble))"
+        }
+        if let words = snapshot.words { return "This slave takes a snapshot of the cluster's data: \(words)." }
+        if replica.isWaitingForVerdict {
+            return "This node was master; it starts its database once the cluster has told it what became of its last writes."
+        }
+        guard isDatabaseUp else {
+            return rebuilding.databaseWords.map { "This slave's \($0)." } ?? "This slave's database is down; the node starts it again."
+        }
+        switch link.state {
+        case .receiving:
+            let silentMs = EventLoop.nowMs() - link.lastHeartbeatMs
+            if link.isHeard, silentMs > context.settings.failover.electionTimeoutMs {
+                return "This slave has heard nothing of its master at \(masterWords) for \(silentMs) ms; it serves what it has."
+            }
+            let behind = context.applied.value < (link.lastHeartbeat?.position ?? .start)
+            return behind ? behindWords : "All is well: this slave has what its master has."
+        case .connecting, .away: return "This slave \(link.unreachedWords); it serves what it has and tries again."
+        case .gone(let why):
+            return "This slave needs a snapshot: its master's binlog does not hold what comes next (\(why))."
+                + (snapshot.trouble.map { " There is none: \($0)." } ?? "")
+        case .refused(let why): return "This slave is not let in by its master: \(why)"
+        case .journalFailed(let why): return "This slave can't write its journal: \(why)"
+        }
+    }
+
+    private var behindWords: String {
+        let stillMs = standstill.position == context.applied.value ? EventLoop.nowMs() - standstill.sinceMs : 0
+        guard stillMs >= Self.stalledMs else { return "This slave follows its master and is catching up." }
+        let why =
+            replica.isCopied
+            ? "it gives another node a snapshot, and goes on after that"
+            : "the next transaction is a long one, or waits for a lock; .sessions tells who is in a transaction here"
+        return "This slave receives its master's log, but has applied nothing for \(stillMs / 1000) s: \(why)."
+    }
+
+    package func stop() {
+        context.loop.cancel(timer)
+        master.stop()
+        snapshot.stop()
+        host.snapshots.close("the node that gave it is a slave no longer")
+    }
+}

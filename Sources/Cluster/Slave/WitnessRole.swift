@@ -1,0 +1,139 @@
+package import ClusterModel
+package import Consensus
+package import EventLoop
+import MariaDBConnector
+import NodeConfig
+import NodeCore
+import NodeLogging
+import NodeStorage
+package import Replication
+import SystemIO
+package import TextProtocol
+
+/// What a node does that only votes: listens to the leader, answers its heartbeats, and keeps on disk who is in sync. It holds no data.
+@LoopActor package final class WitnessRole: FollowingRole, Follower {
+    private static let tickMs = 500
+
+    private let context: NodeContext
+    private unowned let host: any FollowingHost
+    /// No statement comes so far that it would matter.
+    package let role = Role.slave
+    package private(set) lazy var link = LeaderLink(host, for: self)
+    private var timer: TimerID?
+    package let notReady: ReplyError? = nil
+    package let writeRefusal: ReplyError? = nil
+    package let stalenessMs: Int? = nil
+
+    /// - Parameter master: where to look for the master first.
+    package init(_ host: any FollowingHost, master: NodeAddress?) {
+        context = host.context
+        self.host = host
+        if let master { link.follow(master) }
+    }
+
+    package func begin() {
+        link.begin()
+        tickLater()
+    }
+
+    private func tickLater() {
+        timer = context.loop.after(milliseconds: Self.tickMs) { [weak self] in
+            guard let self else { return }
+            self.link.tick()
+            self.tickLater()
+        }
+    }
+
+    package func stop() {
+        context.loop.cancel(timer)
+        link.stop()
+    }
+
+    // MARK: The link
+
+    package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) { done() }
+    package func joined() { link.resume([]) }
+    package func hungUp() {}
+
+    package func perform(_ action: SlaveLink.Action) {
+        switch action {
+        case .resumeAt:
+            link.matched()
+            context.log.notice("attending the master", ["master": masterWords])
+            link.tell()
+        case .heard, .committed, .readAnswer, .gone, .format, .append, .dropOpenGroup: break  // a witness holds no log
+        case .send, .joined, .members, .close: break  // the link's own
+        }
+    }
+
+    // MARK: Voting
+
+    /// Its vote goes to these alone: who they are is all it knows of anybody's log.
+    package var trusted: [NodeID] { context.directory.state.inSync?.members ?? [] }
+
+    /// The leader has it keep this; what is on disk after that, or nil where nothing could be stored.
+    package func keep(_ record: InSyncRecord) -> InSyncRecord? {
+        guard record.isNewer(than: context.directory.state.inSync) else { return context.directory.state.inSync }
+        do throws(SystemError) { try context.directory.keep(record) } catch {
+            context.log.error("who is in sync could not be stored, so the master is not answered", ["error": "\(error)"])
+            return nil
+        }
+        context.log.notice("in sync by the master's word", ["nodes": inSyncWords, "epoch": "\(record.epoch)"])
+        return record
+    }
+
+    private var inSyncWords: String { trusted.isEmpty ? "-" : trusted.map { "\($0)" }.joined(separator: ",") }
+
+    // MARK: Telling
+
+    package var ack: Frame.Ack {
+        Frame.Ack(
+            received: .start, applied: .start, state: "voting", heartbeat: link.heardHeartbeat, members: "\(context.membership.configuration.stamp)")
+    }
+
+    private var stateWord: String { link.state == .receiving ? "voting" : link.state.word }
+
+    package func nodes() -> [NodeStatus] {
+        let own = NodeStatus(
+            id: context.id, role: .witness, address: context.address, state: stateWord, received: .start, applied: .start, lagMs: nil, lastSeenMs: 0)
+        let heartbeat = link.lastHeartbeat
+        return (heartbeat?.nodes ?? []).heard(
+            msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.isHeard, own: own)
+    }
+
+    package func statusRows() -> [[String?]] {
+        var rows: [[String?]] = [["in_sync", inSyncWords], ["link", linkWords]]
+        if link.lastHeartbeat != nil { rows.append(["master.last_heard_ms", "\(EventLoop.nowMs() - link.lastHeartbeatMs)"]) }
+        return rows
+    }
+
+    private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
+
+    private var linkWords: String {
+        switch link.state {
+        case .connecting: "connecting to \(masterWords)"
+        case .receiving: "attending \(masterWords)"
+        case .away(let why), .refused(let why), .gone(let why), .journalFailed(let why): "\(link.state.word): \(why)"
+        }
+    }
+
+    package var health: String {
+        switch link.state {
+        case .receiving: "All is well: this witness hears its master, and would vote for these nodes: \(inSyncWords)."
+        case .connecting, .away: "This witness \(link.unreachedWords); it tries again, and votes meanwhile."
+        case .refused(let why), .gone(let why), .journalFailed(let why): "This witness is not let in by its master: \(why)"
+        }
+    }
+
+    // MARK: What is for nodes with data
+
+    package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) { done(nil) }
+    package func databaseIsDown() {}
+    package func databaseFailed(_ why: String) -> Bool { false }
+    package func linkArrived(_ channel: Channel, rest: [UInt8]) { host.refuseLink(channel, of: "witness") }
+    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(host.witnessRefusal)) }
+
+    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
+        done(.failure(ReplyError(.notMaster, "only the master removes nodes; it is at \(host.masterWords)")))
+    }
+}

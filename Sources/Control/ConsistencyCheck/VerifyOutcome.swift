@@ -1,0 +1,62 @@
+package import ClusterModel
+package import TableChecksums
+package import TextProtocol
+
+/// What a verification came to.
+package struct VerifyOutcome {
+    package enum State: String {
+        case same
+        case differs
+        case skipped
+        case unverified
+    }
+
+    /// One table on one node.
+    package struct Line {
+        /// Nil: all that was not compared otherwise on this node.
+        package let name: TableName?
+        package let node: NodeID
+        /// Compared, as the master has them; nil where no rows were.
+        package let rows: Int?
+        package let state: State
+        package let detail: String?
+    }
+
+    package static let columns = ["database", "table", "node", "rows", "state", "detail"]
+
+    package var lines: [Line] = []
+    /// The last snapshot's position.
+    package var position = Position.start
+    /// Nothing could be compared at all.
+    package var error: ReplyError?
+
+    package func count(_ state: State) -> Int { lines.count { $0.state == state } }
+
+    package var rows: [[String?]] {
+        lines.sorted { a, b in (a.name?.description ?? "\u{10FFFF}", a.node) < (b.name?.description ?? "\u{10FFFF}", b.node) }.map { line in
+            [
+                line.name?.database, line.name?.table, "\(line.node)", line.rows.map { "\($0)" }, line.state.rawValue, line.detail,
+            ]
+        }
+    }
+
+    /// What is known to differ after this. Who was not compared is as before.
+    package func added(to before: KnownDifferences, _ scope: VerifyScope) -> KnownDifferences {
+        var known = before
+        let unverified = lines.filter { $0.state == .unverified }
+        known.verified(
+            { old in
+                (scope.database ?? old.name.database) == old.name.database && (scope.table == nil || scope.table == old.name.table)
+                    && !unverified.contains { $0.node == old.node && ($0.name ?? old.name) == old.name }
+            }, found: Set(lines.filter { $0.state == .differs }.compactMap { line in line.name.map { KnownDifferences.Difference(line.node, $0) } }))
+        return known
+    }
+
+    /// In one line, for the log and `.status`.
+    package var words: String {
+        if let error { return "not done: \(error.text)" }
+        let nodes = Set(lines.map(\.node)).count
+        let counts = [State.same, .differs, .skipped, .unverified].filter { count($0) > 0 }.map { "\(count($0)) \($0.rawValue)" }
+        return "done at \(position): \(counts.joined(separator: ", ")) on \(nodes) node\(nodes == 1 ? "" : "s")"
+    }
+}

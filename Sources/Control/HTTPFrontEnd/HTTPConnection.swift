@@ -1,0 +1,96 @@
+import EventLoop
+import HTTPProtocol
+import SessionRuntime
+import Telemetry
+
+/// One connection of HTTP: a request at a time, each within the time of `ClientService.visitors`.
+final class HTTPConnection: ChannelHandler {
+    /// Beyond so many, one goes of the host that has the most.
+    private static let countMax = 256
+    /// The same while they take descriptors that the node needs itself.
+    private static let countMaxInWant = 8
+
+    let channel: Channel
+    /// Ends what is done for the request at hand.
+    var abandon: (() -> Void)?
+    private let service: ClientService
+    private let host: PeerHost
+    private let perform: (HTTPConnection, HTTPRequest) -> Void
+    private var reader = HTTPReader()
+    private var request: HTTPRequest?
+    private var isStreaming = false
+
+    init(_ service: ClientService, _ channel: Channel, perform: @escaping (HTTPConnection, HTTPRequest) -> Void) {
+        (self.service, self.channel, host) = (service, channel, PeerHost(of: channel.descriptor))
+        self.perform = perform
+        channel.highWater = 64 << 10
+    }
+
+    func renewDeadline() {
+        liftDeadline()
+        guard channel.isOpen else { return }
+        let most = DescriptorReserve.has(channel.descriptor) ? Self.countMaxInWant : Self.countMax
+        service.visitors.enter(self, of: host, placesMax: most) { [channel] _ in channel.close() }
+    }
+
+    /// For an operator's request, which has limits of its own.
+    func liftDeadline() { service.visitors.leave(self) }
+
+    // MARK: Requests
+
+    func received(_ bytes: UnsafeRawBufferPointer) {
+        guard !isStreaming else { return channel.close() }
+        reader.append(bytes)
+        proceed()
+    }
+
+    private func proceed() {
+        guard request == nil, channel.takesMore, !channel.isFull else { return }
+        do throws(HTTPProblem) { request = try reader.next() } catch {
+            channel.pauseReading()
+            return answer(HTTPResponse(error.status, error: error.words))
+        }
+        guard let request else { return channel.resumeReading() }
+        channel.pauseReading()
+        renewDeadline()
+        perform(self, request)
+    }
+
+    func answer(_ response: HTTPResponse) {
+        abandon.take()?()
+        let isLast = !(request?.keepsConnection ?? false)
+        channel.write { response.encode(answering: request?.method ?? "GET", isLast: isLast, into: &$0) }
+        renewDeadline()
+        if isLast { return channel.closeWhenSent() }
+        // Behind what others have asked meanwhile.
+        service.loop.callback { [self] in
+            request = nil
+            proceed()
+        }.call()
+    }
+
+    /// The body follows by the channel, until one side closes that.
+    func stream(_ response: HTTPResponse) {
+        isStreaming = true
+        liftDeadline()
+        channel.write { response.encode(answering: "GET", isLast: true, into: &$0) }
+        channel.resumeReading()
+    }
+
+    func drained() { proceed() }
+
+    func inputEnded() {
+        // By TLS the end may come together with a request: that is answered, and the deadline closes.
+        if isStreaming { channel.close() } else if request == nil { channel.closeWhenSent() }
+    }
+
+    func ended(_ end: ChannelEnd) {
+        liftDeadline()
+        abandon.take()?()
+    }
+}
+
+extension HTTPResponse {
+    init(_ status: HTTPStatus, _ document: Document) { self.init(status, type: "application/json", body: document.bytes + [0x0a]) }
+    init(_ status: HTTPStatus, error words: String) { self.init(status, .object([("error", .text(words))])) }
+}

@@ -1,0 +1,29 @@
+package import EventLoop
+package import Monitoring
+package import SessionRuntime
+package import SystemIO
+import TLS
+
+/// How connections of HTTP come in. They take no client's place, so a node that is full still answers its probes.
+package struct HTTPDoor {
+    let service: ClientService
+    let observer: Observer
+    let feed: LiveFeed
+
+    package init(_ service: ClientService, _ observer: Observer, _ feed: LiveFeed) {
+        (self.service, self.observer, self.feed) = (service, observer, feed)
+    }
+
+    /// On this loop, as long as the process lives: connections that it has no time for wait in the kernel, and take nothing of the node's.
+    package func listen(_ bound: Listener.Bound) throws(SystemError) {
+        _ = try Listener(service.loop, bound, accepted: accepted) { _ in service.ranOut(of: .descriptors) }
+    }
+
+    private func accepted(_ descriptor: Int32) {
+        let channel = Channel(service.loop, descriptor)
+        channel.offer = { [service] in service.common.encryption.offer() }
+        let connection = HTTPConnection(service, channel) { HTTPExchange(self, $0, $1).begin() }
+        do throws(SystemError) { try channel.start(connection) } catch { return service.ranOut(of: .descriptors) }
+        connection.renewDeadline()
+    }
+}

@@ -1,0 +1,86 @@
+import EventLoop
+import HTTPProtocol
+import Monitoring
+import NodeConfig
+import SessionRuntime
+import TLS
+import Telemetry
+
+/// One request, until it is answered. Here is what anybody may ask who reaches the port.
+struct HTTPExchange {
+    /// A node whose own loop has not answered after this is not alive.
+    private static let aliveMs = 5000
+    /// Nothing but the page itself runs in it, and no other page holds it.
+    private static let policy =
+        "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; img-src data:; connect-src 'self'; frame-ancestors 'none'"
+
+    let door: HTTPDoor
+    let connection: HTTPConnection
+    let request: HTTPRequest
+    var service: ClientService { door.service }
+
+    init(_ door: HTTPDoor, _ connection: HTTPConnection, _ request: HTTPRequest) {
+        (self.door, self.connection, self.request) = (door, connection, request)
+    }
+
+    func begin() {
+        guard service.common.encryption.lets(connection.channel) else {
+            return refuse(.forbidden, "this node takes clients by TLS alone (tls.clients is \"require\"): use https")
+        }
+        guard !service.common.encryption.hasRevoked(connection.channel.transport) else { return connection.channel.close() }
+        if let order = Order(rawValue: request.path) { return allowing(["POST"]) { perform(order) } }
+        let looking = ["GET", "HEAD", "OPTIONS"]
+        if let probe = Probe(path: request.path) { return allowing(looking) { tell(probe) } }
+        switch request.path {
+        case "/dashboard.js":
+            allowing(looking) { connection.answer(HTTPResponse(.ok, type: "text/javascript; charset=utf-8", body: PackageResources.dashboard_js)) }
+        case "/metrics":
+            let type = "text/plain; version=0.0.4; charset=utf-8"
+            allowing(looking) { tell({ $0.metrics }, as: { HTTPResponse(.ok, type: type, body: $0.bytes) }) }
+        case "/cluster": allowing(looking) { tell({ $0.cluster }, as: { HTTPResponse(.ok, $0.document(isForOperator: false)) }) }
+        case "/history": allowing(looking) { ifOperator { _ in tell({ $0.events }, as: { HTTPResponse(.ok, Observer.history($0)) }) } }
+        case "/live": allowing(["GET"]) { ifOperator(watch) }
+        default: refuse(.notFound, "there is nothing here; try /, /primary, /replica, /health, /cluster, /history or /metrics")
+        }
+    }
+
+    func refuse(_ status: HTTPStatus, _ words: String) { connection.answer(HTTPResponse(status, error: words)) }
+
+    private func allowing(_ methods: [String], _ body: () -> Void) {
+        if methods.contains(request.method) { return body() }
+        let list = methods.joined(separator: ", ")
+        connection.answer(HTTPResponse(.methodNotAllowed, error: "this is asked for by \(list)").with("Allow", list))
+    }
+
+    /// The node's own loop finds it out; it is written here.
+    private func tell<Value>(_ source: @escaping @LoopActor @Sendable (Observer) -> Paced<Value>, as response: @escaping (Value) -> HTTPResponse) {
+        var isLate = false
+        let timer = service.loop.after(milliseconds: Self.aliveMs) {
+            isLate = true
+            refuse(.unavailable, "the node's own loop has not answered for \(Self.aliveMs) ms")
+        }
+        let found = service.loop.await { (value: Value) in
+            guard !isLate else { return }
+            service.loop.cancel(timer)
+            if connection.channel.isOpen { connection.answer(response(value)) }
+        }
+        LoopActor.post { [observer = door.observer] in source(observer).get { found.give($0) } }
+    }
+
+    /// To Patroni's load balancers `/` is the master's probe; a browser finds the dashboard there on every node.
+    private func tell(_ probe: Probe) {
+        let lag = request.query["lag"].flatMap { LagLimit($0) }
+        if lag == nil, request.query["lag"] != nil { return refuse(.badRequest, "lag is a size or a time, such as 1048576, 16MB, 500ms or 5s") }
+        if request.path == "/", request.headers["accept"]?.contains("text/html") ?? false { return connection.answer(page(.ok)) }
+        tell({ $0.report }) { node in
+            let hasTags = probe.matches(tags: service.settings.http.tags, query: request.query)
+            let status: HTTPStatus =
+                hasTags && probe.passes(node, lag: lag, replicationState: request.query["replication_state"]) ? .ok : .unavailable
+            return request.path == "/" ? page(status) : HTTPResponse(status, node.document)
+        }
+    }
+
+    private func page(_ status: HTTPStatus) -> HTTPResponse {
+        HTTPResponse(status, type: "text/html; charset=utf-8", body: PackageResources.dashboard_html).with("Content-Security-Policy", Self.policy)
+    }
+}

@@ -1,0 +1,131 @@
+import ClusterModel
+import Consensus
+package import EventLoop
+import NodeCore
+import NodeLogging
+import PeerTransport
+import SessionRuntime
+import Telemetry
+
+/// What open dashboards are sent, as server-sent events. While there is one, every node is asked twice a second; each answer is written once for all.
+@LoopActor package final class LiveFeed {
+    package nonisolated static let watchersMax = 32
+    private static let tickMs = 500
+    /// A node that answered last time does not after this. With a tick it leaves room within the 2 s in which a fault is to be shown.
+    private static let answerMs = 700
+    /// Of so many ticks, one asks for samples and digests, too.
+    private static let tablesTicks = 4
+    private static let digestsMax = 10
+
+    /// What is known of one node.
+    @LoopActor private final class Source {
+        /// Nil for this node.
+        var line: PeerLine?
+        var isAsked = false
+        var wasAsked = false
+        var report: NodeReport?
+        var events: [[String?]]?
+        var lastEvent: String?
+        var lastSampleMs = 0
+        var wantsTables = true
+    }
+
+    private let observer: Observer
+    private var context: NodeContext { observer.context }
+    private var watchers: [Mailbox] = []
+    private var sources: [NodeID: Source] = [:]
+    /// Nil: nobody watches.
+    private var ticks: Int?
+    private var told: [String?] = []
+
+    package init(_ observer: Observer) { self.observer = observer }
+
+    /// Until it is closed; false: too many watch already.
+    package func add(_ watcher: Mailbox) -> Bool {
+        watchers.removeAll { !$0.isOpen }
+        guard watchers.count < Self.watchersMax else { return false }
+        watchers.append(watcher)
+        // It has nothing yet; the others pass over what they have.
+        for source in sources.values { (source.lastEvent, source.lastSampleMs, source.wantsTables) = (nil, 0, true) }
+        if ticks == nil { tick() }
+        return true
+    }
+
+    private func tick() {
+        watchers.removeAll { !$0.isOpen }
+        let ids = watchers.isEmpty ? [] : observer.others.map(\.id) + [context.id]
+        for id in sources.keys where !ids.contains(id) { sources.removeValue(forKey: id)?.line?.close() }
+        guard !watchers.isEmpty else { return (ticks, told) = (nil, []) }
+        ticks = ((ticks ?? 0) + 1) % Self.tablesTicks
+        for id in ids where sources[id] == nil { sources[id] = Source() }
+        for (id, source) in sources {
+            if ticks == 0 { source.wantsTables = true }
+            if !source.isAsked { poll(id, source) }
+        }
+        tellCluster(onlyNews: false)
+        context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+    }
+
+    private func ask(
+        _ id: NodeID, _ source: Source, _ inquiry: Inquiry, milliseconds: Int = Observer.reportMs,
+        done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void
+    ) {
+        guard id != context.id else { return observer.answer(inquiry, of: "\(id)", done: done) }
+        if source.line == nil { source.line = observer.others.first { $0.id == id }.map(observer.line) }
+        guard let line = source.line else { return done(nil) }
+        line.ask(inquiry.fields, milliseconds: milliseconds, done: done)
+    }
+
+    private func poll(_ id: NodeID, _ source: Source) {
+        source.isAsked = true
+        ask(id, source, .report, milliseconds: source.report == nil ? Observer.reportMs : Self.answerMs) { [self] rows in
+            (source.isAsked, source.wasAsked, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
+            if id != context.id { tellCluster(onlyNews: true) }
+            // It may be elsewhere next time.
+            guard let report = source.report else { return source.line.take()?.close() ?? () }
+            if report.lastEvent != source.lastEvent { fetchEvents(id, source, upTo: report.lastEvent) }
+            if source.wantsTables { fetchTables(id, source) }
+        }
+    }
+
+    private func fetchEvents(_ id: NodeID, _ source: Source, upTo last: String) {
+        ask(id, source, .events) { [self] rows in
+            guard let rows else { return }
+            (source.events, source.lastEvent) = (rows, last)
+            let all: Observer.Answers = sources.map { ($0, $1.events) }
+            send("history") { Observer.history(all) }
+        }
+    }
+
+    private func fetchTables(_ id: NodeID, _ source: Source) {
+        source.wantsTables = false
+        let afterMs = source.lastSampleMs
+        ask(id, source, .samples(afterMs: afterMs)) { [self] rows in
+            guard let rows, let last = rows.last?.first?.flatMap({ Int($0) }) else { return }
+            if source.lastSampleMs == afterMs { source.lastSampleMs = last }
+            send("samples", of: id, rows)
+        }
+        ask(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0 { send("digests", of: id, rows) } }
+    }
+
+    private func tellCluster(onlyNews: Bool) {
+        guard sources.values.allSatisfy(\.wasAsked) else { return send("waiting") { .flag(true) } }
+        let picture = observer.picture(sources.filter { $0.key != context.id }.compactMap(\.value.report))
+        let news = [picture.verdict.words] + sources.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
+        guard !onlyNews || news != told else { return }
+        told = news
+        send("cluster") { picture.document(isForOperator: true) }
+    }
+
+    private func send(_ name: String, of id: NodeID, _ rows: [[String?]]) {
+        send(name) { .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))]) }
+    }
+
+    /// It is written on the loop of HTTP. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
+    private func send(_ name: String, _ document: @escaping @Sendable () -> Document) {
+        observer.host.clients.serveHTTP { [watchers] _ in
+            let bytes = Array("event: \(name)\ndata: ".utf8) + document().bytes + [0x0a, 0x0a]
+            for watcher in watchers { watcher.add(bytes) }
+        }
+    }
+}

@@ -1,0 +1,28 @@
+import ClusterModel
+import Consensus
+import EventLoop
+import NodeCore
+import NodeStorage
+import PeerTransport
+import Telemetry
+
+/// A node that was away for `.pause` or `.resume` goes by its master.
+extension Observer {
+    func tellPause(to id: NodeID) {
+        guard context.directory.state.pausedFor != nil, let member = others.first(where: { $0.id == id }) else { return }
+        line(to: member).askOnce(Inquiry.pause(context.id).fields, milliseconds: Self.tableMs) { _ in }
+    }
+
+    /// To be called every few seconds.
+    func checkPause() {
+        guard context.directory.state.pausedFor != nil, let master = others.first(where: { $0.id == host.elections.leader }) else {
+            return pauseDoubts = 0
+        }
+        line(to: master).askOnce(Inquiry.report.fields, milliseconds: Self.reportMs) { [self] rows in
+            let isOver = rows.flatMap { NodeReport(rows: $0) }.map { $0.isMaster && !$0.isPaused } ?? false
+            pauseDoubts = isOver ? pauseDoubts + 1 : 0
+            // The first time, the pause may have been on its way there.
+            if pauseDoubts > 1 { _ = host.keep(pausedFor: nil) }
+        }
+    }
+}

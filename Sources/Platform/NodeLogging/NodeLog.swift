@@ -1,0 +1,124 @@
+import EventLoop
+package import Logging
+import Synchronization
+import TextProtocol
+
+/// The node's log: one line an event, to standard error; `key=value` pairs or JSON.
+package struct NodeLog: Sendable {
+    package typealias Fields = KeyValuePairs<String, String>
+
+    package enum Weight { case notice, warning, error }
+
+    private struct Line {
+        let level: Logger.Level
+        let words: String
+        let metadata: Logger.Metadata
+    }
+
+    private let logger: Logger
+    /// Of the process's one log.
+    private static let repeats = Mutex(LogRepeats<Line>())
+
+    /// The level counts for all of the process, so that a reload changes it everywhere at once.
+    package init(level: Logger.Level, json: Bool) {
+        logger = Logger(label: "ddbnode", factory: { _ in LineLogHandler(json: json) })
+        Self.setLevel(level)
+        LogWriter.standardError.tellDropped { count in
+            LineLogHandler.line(json: json, .warning, "log lines were dropped: standard error was not read", [("count", "\(count)")])
+        }
+    }
+
+    package static func setLevel(_ level: Logger.Level) {
+        LineLogHandler.level.store(Logger.Level.allCases.firstIndex(of: level) ?? 0, ordering: .relaxed)
+    }
+
+    package func debug(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.debug, words(), fields) }
+    package func info(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.info, words(), fields) }
+    package func notice(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.notice, words(), fields) }
+    package func warning(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.warning, words(), fields) }
+    package func error(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, words(), fields) }
+
+    /// The same, and what no operator may miss is on record besides, whatever the level.
+    package func record(_ words: String, _ fields: Fields = [:], as weight: Weight = .notice, isAnybodys: Bool = false) {
+        switch weight {
+        case .notice: notice(words, fields)
+        case .warning: warning(words, fields)
+        case .error: error(words, fields)
+        }
+        AuditLog.node.add(words, fields.map { ($0.key, $0.value) }, isAnybodys: isAnybodys)
+    }
+
+    private func log(_ level: Logger.Level, _ words: @autoclosure () -> String, _ fields: Fields) {
+        guard LineLogHandler.isOn(level) else { return }
+        var metadata = Logger.Metadata()
+        for (key, value) in fields { metadata[key] = .string(value) }
+        let line = Line(level: level, words: words(), metadata: metadata)
+        // Who wants to see every step is shown every step.
+        guard level > .debug else { return write(line, 1) }
+        let key = LogRepeats<Line>.key(line.words, fields.map { ($0.key, $0.value) })
+        if let count = Self.repeats.withLock({ $0.came(key, line, nowMs: EventLoop.nowMs()) }) { write(line, count) }
+    }
+
+    private func write(_ line: Line, _ count: Int, agoMs: Int = 0) {
+        var metadata = line.metadata
+        if count > 1 { metadata["times"] = .string("\(count)") }
+        if agoMs > 0 { metadata["ago_ms"] = .string("\(agoMs)") }
+        logger.log(level: line.level, "\(line.words)", metadata: metadata)
+    }
+
+    /// Writes what was held back since it repeats an earlier line, once it is due; to be called about once a second.
+    package func tellRepeats() {
+        for (line, count, agoMs) in Self.repeats.withLock({ $0.due(nowMs: EventLoop.nowMs()) }) { write(line, count, agoMs: agoMs) }
+    }
+}
+
+/// Makes a line of each event, for the writer of standard error.
+package struct LineLogHandler: LogHandler {
+    static let level = Atomic<Int>(0)
+
+    package let json: Bool
+    package var metadata: Logger.Metadata = [:]
+    /// The process-wide level decides; this one lets everything pass.
+    package var logLevel: Logger.Level = .trace
+
+    init(json: Bool) { self.json = json }
+
+    package static func isOn(_ level: Logger.Level) -> Bool {
+        (Logger.Level.allCases.firstIndex(of: level) ?? 0) >= Self.level.load(ordering: .relaxed)
+    }
+
+    package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
+        get { metadata[key] }
+        set { metadata[key] = newValue }
+    }
+
+    package func log(event: LogEvent) {
+        var fields = metadata
+        if let more = event.metadata { fields.merge(more) { $1 } }
+        let pairs = fields.sorted { $0.key < $1.key }.map { ($0.key, "\($0.value)") }
+        LogWriter.standardError.write(Self.line(json: json, event.level, event.message.description, pairs))
+    }
+
+    package static func line(json: Bool, _ level: Logger.Level, _ words: String, _ pairs: [(String, String)]) -> [UInt8] {
+        let all = [("time", WallClock.text()), ("level", "\(level)"), ("msg", words)] + pairs
+        return Array(((json ? Self.json(all) : text(all)) + "\n").utf8)
+    }
+
+    private static func text(_ all: [(String, String)]) -> String { all.map { $0.0 + "=" + quoted($0.1) }.joined(separator: " ") }
+
+    static func json(_ all: [(String, String)]) -> String {
+        "{" + all.map { escaped($0.0) + ":" + escaped($0.1) }.joined(separator: ",") + "}"
+    }
+
+    /// Bare where nothing in it needs quotes.
+    private static func quoted(_ text: String) -> String {
+        let bare = !text.isEmpty && text.utf8.allSatisfy { $0 > 0x20 && $0 != 0x22 && $0 != 0x3d && $0 != 0x7f }
+        return bare ? text : escaped(text)
+    }
+
+    private static func escaped(_ text: String) -> String {
+        var (text, out) = (text, [UInt8]())
+        text.withUTF8 { JSONText.append(string: UnsafeRawBufferPointer($0), to: &out) }
+        return String(decoding: out, as: UTF8.self)
+    }
+}

@@ -1,0 +1,32 @@
+import SessionRuntime
+import TextProtocol
+
+/// A command of the text protocol, sent as if it were SQL: so any client is an operator's console, too.
+enum DotCommand {
+    private static let bytesMax = 4096
+
+    /// Nil: it is SQL.
+    static func request(_ text: [UInt8]) -> ClientRequest? {
+        guard text.first == UInt8(ascii: "."), text.count < bytesMax else { return nil }
+        var line = text
+        while let last = line.last, last <= 0x20 || last == UInt8(ascii: ";") { line.removeLast() }
+        var reader = RequestReader(lineBytesMax: bytesMax)
+        (line + [0x0a]).withUnsafeBytes { reader.append($0) }
+        switch reader.next() {
+        case .command(let command)?: return isForLines(command) ? refused : .command(command)
+        case .malformed(let code, let message)?, .fatal(let code, let message)?: return .malformed(ReplyError(code, message))
+        case .sql?, nil: return refused
+        }
+    }
+
+    private static let refused = ClientRequest.malformed(ReplyError(.badRequest, "this command belongs to the text protocol alone"))
+
+    private static func isForLines(_ command: Command) -> Bool {
+        switch command {
+        case .auth, .format, .link, .peer, .forwarded: true
+        case .ping, .role, .status, .nodes, .wait, .reset, .verify, .consistency, .maxStaleness, .remove, .rebuild, .promote, .switchover, .shutdown,
+            .restart, .reload, .pause, .digests, .sessions, .kill, .events, .whoami, .id, .outcome, .help, .quit:
+            false
+        }
+    }
+}

@@ -1,0 +1,284 @@
+import Digests
+import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import NodeConfig
+import NodeLogging
+import SessionRuntime
+import SystemIO
+import TLS
+import TextProtocol
+
+/// One client that speaks MariaDB's own protocol: packets become requests.
+final class MySQLFrontEnd: ChannelHandler, FrontEnd {
+    enum State {
+        /// The client's answer to the greeting is awaited.
+        case greeted
+        /// The database asks it, or decides.
+        case loggingIn(ClientHandshake)
+        case serving
+        /// It reads the binlog, and nothing that it says counts any more.
+        case feeding(ReplicaFeed)
+        case over
+    }
+
+    let service: ClientService
+    let channel: Channel
+    let replies: MySQLReplies
+    /// Those that the client was given: the greeting's, and the database's since.
+    var salts: [[UInt8]]
+    var packets: PacketReader
+    var state = State.greeted
+    var statements = ClientStatements()
+    /// Of values that came ahead of their statements' executions.
+    private var longBytes = 0
+    var changes: [ClientCommand.ChangeUser] = []
+    var failedChanges = 0
+    private var replicaVariables = ReplicaVariables()
+    private var registration: (command: [UInt8], serverID: UInt32)?
+    private var replySequence: UInt8 = 1
+    var ahead: [(request: ClientRequest, shape: ReplyShape)] = []
+    private(set) lazy var session = service.newSession(self, replies)
+
+    init(_ service: ClientService, _ channel: Channel) throws(Digests.NoRandomness) {
+        self.service = service
+        self.channel = channel
+        replies = MySQLReplies(channel)
+        packets = PacketReader(payloadBytesMax: service.packetBytesMax)
+        salts = [try Digests.random(Greeting.saltBytes).map { $0 % 126 + 1 }]
+        channel.highWater = service.settings.limits.outputBufferBytes
+        channel.budget = service.common.output
+        replies.sessionStatus = { [weak self] in self?.session.status(reported: $0) ?? [] }
+    }
+
+    func greet() {
+        let greeting = Greeting(
+            serverVersion: service.serverVersion, connectionID: service.connectionID(of: session), salt: salts[0],
+            capabilities: service.common.encryption.servesClients ? Offer.capabilities.union(.tls) : Offer.capabilities,
+            collation: service.greeting.collation, status: service.greeting.status)
+        replies.send(greeting.payload, sequence: 0)
+        service.loop.after(milliseconds: ClientService.loginMs) { [weak self] in
+            // However much it has said by then.
+            if let self, case .greeted = self.state { self.channel.close() }
+        }
+    }
+
+    // MARK: The channel
+
+    func received(_ bytes: UnsafeRawBufferPointer) {
+        if case .over = state { return }
+        // It says that it has something, or good-bye: then its connection ends, too.
+        if case .feeding = state { return }
+        let isInStep = replies.isInStep
+        packets.payloadBytesMax = service.packetBytesMax
+        if let compression = replies.compression {
+            guard compression.take(bytes, bytesMax: service.requestRoomBytes, { packets.append($0) }) else {
+                service.log.warning("a client was disconnected whose compressed requests are damaged, or beyond limits.allRequestBytes")
+                return channel.close()
+            }
+        } else {
+            packets.append(bytes)
+        }
+        if replies.awaitsFile { readFile() }
+        switch state {
+        case .greeted: readLogin()
+        case .loggingIn(let handshake): readAnswer(handshake)
+        case .serving, .feeding, .over: break
+        }
+        session.received(isInStep: isInStep)
+    }
+
+    func inputEnded() {
+        session.inputEnded()
+        if channel.isOpen { channel.watchPeer() }
+    }
+
+    func drained() { if case .feeding(let feed) = state { feed.drained() } else { session.drained() } }
+    func ended(_ end: ChannelEnd) {
+        if case .loggingIn(let handshake) = state { handshake.leave() }
+        if case .feeding(let feed) = state { feed.close() }
+        session.ended()
+    }
+
+    /// What a statement of the client's reads.
+    private func readFile() {
+        do throws(PacketError) {
+            while replies.awaitsFile, let (part, sequence) = try packets.next({ ([UInt8]($0), $1) }) {
+                replies.fileCame(isLast: part.isEmpty, sequence: sequence)
+                session.take(file: part)
+            }
+        } catch {
+            channel.close()
+        }
+    }
+
+    // MARK: Requests
+
+    func nextRequest(bytesMax: Int) -> ClientRequest? {
+        while true {
+            if !ahead.isEmpty {
+                let next = ahead.removeFirst()
+                replies.expect(next.shape)
+                return next.request
+            }
+            guard case .serving = state, !replies.awaitsFile else { return nil }
+            do throws(PacketError) {
+                let capabilities = replies.capabilities
+                guard let (command, sequence) = try packets.next({ (ClientCommand(payload: $0, capabilities: capabilities), $1) }) else {
+                    return nil
+                }
+                replySequence = sequence &+ 1
+                take(command)
+            } catch {
+                state = .over
+                replies.expect(.result)
+                return .fatal(ReplyError(.lineTooLong, "\(error)"))
+            }
+        }
+    }
+
+    func ask(_ request: ClientRequest, _ shape: ReplyShape = .result) { ahead.append((request, shape.beginning(at: replySequence))) }
+    private func ask(_ sql: String, _ kind: ReplyShape.Kind = .result) { ask(.sql(Array(sql.utf8)), ReplyShape(kind: kind)) }
+    func refuse(_ number: UInt16, _ state: String, _ message: String) {
+        ask(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
+    }
+
+    private func take(_ command: ClientCommand) {
+        switch command {
+        case .quit: ask(.command(.quit), .nothing)
+        case .ping: ask(.command(.ping), .done)
+        case .query(let sql):
+            if answerReplica(sql) || replies.tellsRefusal(to: sql) { return }
+            let sql = replies.tracking.taken(from: sql, session.lexicalMode)
+            ask(DotCommand.request(sql) ?? .sql(sql), ReplyShape(kind: .result, isCall: ReplyShape.isCall(sql)))
+        case .enterDatabase(let name): ask(.sql(SQLText.use(name)))
+        case .listFields(let table, let pattern): ask(.statement(table + [0] + pattern, .fieldList), ReplyShape(kind: .fields))
+        case .refresh(let what): refresh(what)
+        case .statistics: ask(Offer.statistics, .text)
+        case .listProcesses: ask("SHOW PROCESSLIST")
+        case .kill(let id): ask("KILL \(id)")
+        case .setMultiStatements(let isOn):
+            session.takesSeveral = isOn
+            ask(.command(.ping), ReplyShape(kind: .end))
+        case .resetConnection: reset(then: ReplyShape.done, database: session.database)
+        case .changeUser(let change): changeUser(change)
+        case .prepare(let sql): prepare(sql)
+        case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.values(payload)) }
+        case .executeBulk(let id, let payload): execute(id, "EXECUTE") { .execution($0.bulkValues(payload)) }
+        case .sendLongData(let id, let parameter, let bytes):
+            guard let statement = statements[id], statement.longBytes <= service.packetBytesMax else { return }
+            longBytes += bytes.count
+            statement.add(bytes, to: parameter)
+        case .closeStatement(let id):
+            guard let statement = statements.close(id) else { return }
+            longBytes -= statement.longBytes
+            if statement.hasCursor { ask(.closeCursor(statement.id), .nothing) }
+        case .resetStatement(let id):
+            guard let statement = statements[id] else { return refuseUnknown(id, "RESET") }
+            longBytes -= statement.longBytes
+            statement.dropLong()
+            ask(statement.hasCursor ? .closeCursor(statement.id) : .command(.ping), .done)
+        case .fetch(let id, let rows):
+            guard let statement = statements[id] else { return refuseUnknown(id, "FETCH") }
+            ask(.statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))), ReplyShape(kind: .fetched))
+        case .registerReplica(let command, let serverID):
+            registration = (command, serverID)
+            ask(.command(.ping), .done)
+        case .dumpBinlog(let command): feed(command)
+        case .unknown(let code): refuse(1047, "08S01", "Unknown command \(code)")
+        }
+    }
+
+    private func refresh(_ what: UInt8) {
+        let names = Offer.refreshed(what)
+        guard let last = names.last else { return refuse(1047, "08S01", "Unknown command: FLUSH by bits \(what)") }
+        for name in names.dropLast() { ask("FLUSH \(name)", .nothing) }
+        ask("FLUSH \(last)")
+    }
+
+    /// The session is as new, in the same database.
+    private func reset(then shape: ReplyShape, database: [UInt8]?) {
+        replies.tracking = SessionTracking()
+        closeStatements()
+        ask(.command(.reset), database == nil ? shape : .nothing)
+        if let database { ask(.sql(SQLText.use(database)), shape) }
+    }
+
+    // MARK: Replicas
+
+    /// What a replica says of itself is for the database that is to send it the binlog.
+    private func answerReplica(_ sql: [UInt8]) -> Bool {
+        guard replies.isInStep, ahead.isEmpty, let answer = replicaVariables.answer(to: sql) else { return false }
+        replies.expect(.result)
+        switch answer {
+        case .ok: replies.ended(ResultEnd())
+        case .value(let column, let value): replies.table([column], [[value]])
+        }
+        return true
+    }
+
+    private func feed(_ dump: [UInt8]) {
+        guard replies.isInStep, let feed = ReplicaFeed(channel, session, replicaVariables, registration: registration?.command, dump: dump) else {
+            return refuse(1236, "HY000", "this node's binlog can't be read now; try again shortly")
+        }
+        state = .feeding(feed)
+        session.becameReplica(serverID: registration?.serverID ?? 0)
+    }
+
+    // MARK: Prepared statements
+
+    private func prepare(_ sql: [UInt8]) {
+        let sql = replies.tracking.taken(from: sql, session.lexicalMode)
+        guard !statements.isFull else {
+            return refuse(1461, "42000", "Can't create more than max_prepared_stmt_count statements (current value: \(ClientStatements.countMax))")
+        }
+        ask(.statement(sql, .preparation), ReplyShape(kind: .preparation(statements.add(sql))))
+    }
+
+    private func execute(_ id: UInt32, _ verb: String, _ form: (ClientStatement) -> StatementForm) {
+        guard let statement = statements[id] else { return refuseUnknown(id, verb) }
+        longBytes -= statement.longBytes
+        guard statement.longBytes <= service.packetBytesMax else {
+            statement.dropLong()
+            return refuse(
+                1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
+            )
+        }
+        let (form, isCall) = (form(statement), ReplyShape.isCall(statement.sql))
+        ask(.statement(statement.sql, form), ReplyShape(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
+    }
+
+    func closeStatements() {
+        statements.closeAll()
+        longBytes = 0
+    }
+
+    private func refuseUnknown(_ id: UInt32, _ verb: String) {
+        refuse(1243, "HY000", "Unknown prepared statement handler (\(id)) given to \(verb)")
+    }
+
+    // MARK: Control
+
+    func lastRequest() -> ClientRequest? { nil }
+    var unreadBytes: Int { packets.heldBytes + longBytes + (replies.compression?.heldBytes ?? 0) }
+    /// The client is told, and goes: it could not know which of its requests was skipped.
+    func dropUnfinished() -> Bool {
+        guard case .serving = state else { return false }
+        state = .over
+        packets = PacketReader(payloadBytesMax: 0)
+        closeStatements()
+        var last = ReplyShape.result
+        last.endsWithFailure = true
+        replies.expect(last)
+        return true
+    }
+    func perform(_ command: Command) { session.answer(ReplyError(.badRequest, "this can't be asked for over this protocol")) }
+    func pauseReading() { channel.pauseReading() }
+    func resumeReading() { channel.resumeReading() }
+    var host: PeerHost { PeerHost(of: channel.descriptor) }
+    var remoteAddress: String? { PeerHost.remoteAddress(of: channel.descriptor) }
+    var transport: (any Transport)? { channel.transport }
+    var stuckSinceMs: Int? { channel.stuckSinceMs }
+    func closeWhenSent() { replies.closeWhenSent() }
+    func close() { channel.close() }
+}

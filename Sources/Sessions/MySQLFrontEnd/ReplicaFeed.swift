@@ -1,0 +1,41 @@
+import ClusterModel
+import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import SessionRuntime
+
+/// The binlog for a stock replica, or for whoever reads changes like one. It never gets what a change of master could take back.
+final class ReplicaFeed: BinlogRelayOwner {
+    private let channel: Channel
+    private let session: ClientSession
+    private var relay: BinlogRelay?
+    private var sequence: UInt8 = 1
+
+    init?(_ channel: Channel, _ session: ClientSession, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8]) {
+        guard let target = session.binlogTarget else { return nil }
+        (self.channel, self.session) = (channel, session)
+        relay = BinlogRelay(channel.loop, target, variables, registration: registration, dump: dump, for: self)
+    }
+
+    func mayBegin(_ transaction: GTID) -> Bool { session.mayShow(transaction) { [weak self] in self?.relay?.resume() } }
+
+    func relayed(_ piece: PayloadPiece) -> Bool {
+        channel.write { out in
+            if let bytes = piece.packetBytes { PacketWriter.head(bytes: bytes, sequence: &sequence, into: &out) }
+            out.append(contentsOf: piece.bytes)
+        }
+        return !channel.isFull
+    }
+
+    func drained() { relay?.resume() }
+
+    func relayEnded(_ error: DatabaseError?) {
+        if let error { channel.write(PacketWriter.framed(MySQLError(error.reply).packet.payload, sequence: sequence)) }
+        channel.closeWhenSent()
+    }
+
+    func close() {
+        relay?.close()
+        relay = nil
+    }
+}

@@ -1,0 +1,151 @@
+import EventLoop
+import NodeConfig
+import SessionRuntime
+import TLS
+import TextProtocol
+
+/// One client of the text protocol: lines become requests, replies lines or JSON.
+final class TextFrontEnd: ChannelHandler, FrontEnd {
+    /// Below what counts against the replies of all clients: strangers that read nothing take no room from others.
+    private static let outputBytesMaxBeforeLogin = 8 << 10
+
+    private let outputBytesMax: Int
+    private let door: TextDoor
+    private let channel: Channel
+    private let replies: TextReplies
+    private var reader = RequestReader(lineBytesMax: 0)
+    /// A slave's node is there, which passes its client's requests on.
+    private var isForwarded = false
+    private var hasBegun = false
+    private(set) lazy var session = door.service.newSession(self, replies)
+
+    init(_ door: TextDoor, _ channel: Channel) {
+        self.door = door
+        self.channel = channel
+        replies = TextReplies(channel)
+        outputBytesMax = door.service.settings.limits.outputBufferBytes
+        channel.budget = door.service.common.output
+    }
+
+    // MARK: The channel
+
+    func received(_ bytes: UnsafeRawBufferPointer) {
+        let isInStep = reader.isBetweenRequests && channel.outboundBytes == 0
+        reader.append(bytes)
+        session.received(isInStep: isInStep)
+    }
+
+    func inputEnded() {
+        session.inputEnded()
+        // It may wait for its replies, or be gone: then what it runs is ended.
+        if channel.isOpen { channel.watchPeer() }
+    }
+
+    func drained() { session.drained() }
+    func ended(_ end: ChannelEnd) { session.ended() }
+
+    // MARK: Requests
+
+    func nextRequest(bytesMax: Int) -> ClientRequest? {
+        reader.lineBytesMax = bytesMax
+        let request = reader.next()
+        if let request, let refusal = refusal(of: request) { return refusal }
+        channel.highWater = session.isAllowed ? outputBytesMax : Self.outputBytesMaxBeforeLogin
+        switch request {
+        case .command(.link(let version)): isNode { $0.linkArrived($1, version: version, rest: $2) }
+        case .command(.peer(let version)): isNode { $0.peerArrived($1, version: version, rest: $2) }
+        case .sql(let bytes)? where isForwarded:
+            switch ClientRequest(packed: bytes) {
+            case .filePart(let part)?: session.take(file: part)
+            case .interruption?: session.endStatement()
+            case let request: return request ?? .sql(bytes)
+            }
+            return nextRequest(bytesMax: bytesMax)
+        case let request?: return ClientRequest(request)
+        case nil: break
+        }
+        return nil
+    }
+
+    /// Nil where it may go on. The first request shows whether a client is there, which then may or may not go on as it came, and what it is besides.
+    private func refusal(of request: Request) -> ClientRequest? {
+        if case .command(.forwarded) = request, !door.service.common.encryption.admits(channel) { return .fatal(.plain) }
+        guard !hasBegun else { return nil }
+        hasBegun = true
+        guard request.isClients else { return nil }
+        learnStanding()
+        return door.service.common.encryption.lets(channel) ? nil : .fatal(.plainClient)
+    }
+
+    /// Who knows the secret could take all data as a node does, so nothing is kept from it here.
+    private func learnStanding() {
+        guard let transport = channel.transport else { return }
+        if transport.isNode { return session.standing = .secret }
+        guard let name = transport.commonName, door.service.settings.tls.isOperator(name) else { return }
+        session.standing = .certificate(name)
+    }
+
+    /// Another node, whose connection belongs to the node's own loop from now on.
+    private func isNode(_ take: @escaping @LoopActor @Sendable (any NodeArrivals, Connection, [UInt8]) -> Void) {
+        let (nodes, rest) = (door.nodes, reader.takeRest())
+        door.service.forget(session)
+        guard let connection = channel.giveAway() else { return }
+        LoopActor.post { take(nodes, connection, rest) }
+    }
+
+    func lastRequest() -> ClientRequest? { reader.ended().map { refusal(of: $0) ?? ClientRequest($0) } }
+    var unreadBytes: Int { reader.unreadBytes }
+    func dropUnfinished() -> Bool { reader.dropUnfinished() }
+
+    func perform(_ command: Command) {
+        switch command {
+        case .format(let format):
+            replies.writer.format = format
+            session.answer(.format(format))
+        case .forwarded(let slave, let version):
+            do throws(ReplyError) {
+                guard version == ClientSession.forwardingVersion else {
+                    throw ReplyError(.badRequest, "the nodes are of different versions, so writes can't be forwarded: upgrade them all")
+                }
+                session.answer(try session.isForwarded(by: slave))
+                session.tellSlave(over: channel)
+                isForwarded = true
+            } catch {
+                session.answer(error)
+            }
+        default: session.answer(ReplyError(.badRequest, "this can't be asked for here"))
+        }
+    }
+
+    // MARK: Control
+
+    func pauseReading() { channel.pauseReading() }
+    func resumeReading() { channel.resumeReading() }
+    var host: PeerHost { PeerHost(of: channel.descriptor) }
+    var remoteAddress: String? { PeerHost.remoteAddress(of: channel.descriptor) }
+    var transport: (any Transport)? { channel.transport }
+    var stuckSinceMs: Int? { channel.stuckSinceMs }
+    func closeWhenSent() { channel.closeWhenSent() }
+    func close() { channel.close() }
+}
+
+extension Request {
+    /// Other nodes are let in by rules of their own.
+    fileprivate var isClients: Bool {
+        switch self {
+        case .command(.link), .command(.peer), .command(.forwarded): false
+        case .command, .sql, .malformed, .fatal: true
+        }
+    }
+}
+
+extension ClientRequest {
+    fileprivate init(_ request: Request) {
+        switch request {
+        case .sql(let sql): self = .sql(sql)
+        case .command(let command): self = .command(command)
+        case .malformed(let code, let message): self = .malformed(ReplyError(code, message))
+        case .fatal(let code, let message): self = .fatal(ReplyError(code, message))
+        }
+    }
+}

@@ -1,0 +1,59 @@
+import ClusterModel
+import Consensus
+import Testing
+
+/// Node 2 is told to be master; its log ends at 1-10.
+@Suite struct PromotionTests {
+    private func standing(_ sequence: UInt64 = 10, acknowledged: LogEnd = .start, isElectable: Bool = true) -> Standing {
+        Standing(logEnd: end(sequence), acknowledged: acknowledged, configuration: four, isElectable: isElectable)
+    }
+
+    private let four = configuration([1, 2, 3, 4])
+    private func end(_ sequence: UInt64) -> LogEnd { LogEnd(at(1, 1, sequence)) }
+
+    private func answer(_ number: UInt32, _ sequence: UInt64? = 10, leads: Bool = false, follows: Bool = false, acknowledged: LogEnd? = nil)
+        -> PeerStanding
+    {
+        PeerStanding(id: node(number), epoch: epoch(1), leads: leads, follows: follows, logEnd: sequence.map(end), acknowledged: acknowledged)
+    }
+
+    private func promotion(_ answers: [PeerStanding], _ own: Standing? = nil, copies: Int = 3, isForced: Bool = false) -> Promotion {
+        four.promotion(of: node(2), own ?? standing(), epoch: epoch(1), answers, copies: copies, isForced: isForced)
+    }
+
+    @Test func `with a majority within reach it stands for election`() {
+        #expect(promotion([answer(3), answer(4)]) == .stand)
+        // They vote for nobody who has less: that is the election's to see.
+        #expect(promotion([answer(3, follows: true), answer(4, follows: true)]) == .stand)
+    }
+
+    @Test func `without a majority it leads where two nodes must have all that three hold`() {
+        #expect(promotion([answer(3)]) == .lead(reached: [node(2), node(3)], isSafe: true))
+        #expect(promotion([answer(3)], copies: 2) == .refused(.tooFew(reached: 2)))
+        #expect(promotion([]) == .refused(.tooFew(reached: 1)))
+    }
+
+    @Test func `a node that follows a master may acknowledge more at any moment, so it proves nothing`() {
+        #expect(promotion([answer(3, follows: true)]) == .refused(.tooFew(reached: 2)))
+        #expect(promotion([answer(3, follows: true)], isForced: true) == .lead(reached: [node(2), node(3)], isSafe: false))
+    }
+
+    @Test func `a master within reach, and a node with more, are named`() {
+        #expect(promotion([answer(3, leads: true)], isForced: true) == .refused(.led(by: node(3))))
+        #expect(promotion([answer(3, 11)], isForced: true) == .refused(.behind(node(3), end(11))))
+    }
+
+    @Test func `a log that lost its end leads by force alone`() {
+        let short = standing(acknowledged: end(12))
+        #expect(promotion([answer(3)], short) == .refused(.short))
+        #expect(promotion([answer(3)], short, isForced: true) == .lead(reached: [node(2), node(3)], isSafe: false))
+        #expect(promotion([answer(3), answer(4)], short, isForced: true) == .lead(reached: [node(2), node(3), node(4)], isSafe: false))
+        // Another one's loss counts as well.
+        #expect(promotion([answer(3, 9, acknowledged: end(12)), answer(4)]) == .refused(.short))
+    }
+
+    @Test func `who can't serve, or has no log yet, is not made master by force either`() {
+        #expect(promotion([answer(3), answer(4)], standing(isElectable: false), isForced: true) == .refused(.unfit))
+        #expect(four.promotion(of: node(2), nil, epoch: epoch(1), [], copies: 3, isForced: true) == .refused(.unfit))
+    }
+}

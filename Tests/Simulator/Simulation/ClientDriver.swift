@@ -1,0 +1,53 @@
+import ClusterModel
+import Consensus
+
+extension SimulatedNode {
+    var isServing: Bool { leading.map { $0.isServing || $0.takeover != nil && cluster.breaks(.serveBeforeMarker) } ?? false }
+
+    func write(_ value: Int) {
+        guard let leading, isServing, leading.successor == nil else { return }
+        log.append(Entry(server: leading.server, sequence: log.end.sequence + 1, value: value, passUs: cluster.nextPassUs()))
+        ship()
+        syncLog()
+    }
+
+    func read() {
+        guard isServing, let leading else { return }
+        self.leading?.reads.came(Leading.Read(count: max(leading.watermarkCount, applied), floor: cluster.checker.told))
+        if cluster.chance(50) { sendHeartbeats() } else { answerReads() }
+    }
+
+    func answerReads() {
+        guard let leading else { return }
+        let peers = leading.peers.values
+        let answered = configuration.newestAnswered(to: id, sent: leading.reads.heartbeat) { voter in
+            peers.first { $0.member.id == voter }?.ack.heartbeat ?? 0
+        }
+        for read in self.leading?.reads.answered(cluster.breaks(.readWithoutRound) ? .max : answered) ?? [] {
+            cluster.checker.read(read.count, floor: read.floor, by: name)
+            cluster.outcome.reads += 1
+        }
+    }
+
+    /// A planned switch: no new writes from now on; the one that holds most is asked to stand once it holds all.
+    func handOver() {
+        guard let leading, leading.isServing, leading.successor == nil else { return }
+        let others = configuration.holders.filter { $0 != id }
+        let target = others.max { leading.quorum.position(of: $0) < leading.quorum.position(of: $1) }
+        guard let target else { return }
+        tell("hands over to \(target)")
+        self.leading?.successor = target
+        put(.handedOver(leading.epoch), inUs: SimulatedCluster.electionTimeoutMs * 1000)
+        successorAcknowledged(target)
+    }
+
+    func successorAcknowledged(_ follower: NodeID) {
+        guard let leading, leading.successor == follower, leading.quorum.position(of: follower) == log.end else { return }
+        perform(election.handOver(to: follower))
+    }
+
+    /// The switch came to nothing: it goes on.
+    func handOverEnded(_ epoch: Epoch) {
+        if leading?.epoch == epoch { leading?.successor = nil }
+    }
+}

@@ -1,0 +1,98 @@
+import ClusterModel
+import Consensus
+
+/// What can happen. Nodes are named by their place in the cluster's list.
+enum Event {
+    case datagram(Datagram, from: Sender, to: Int)
+    case stream(StreamMessage, link: Int, toLeader: Bool)
+    case linkLost(link: Int, atLeader: Bool)
+    /// For a node, in one of its lives: a crash ends one, and with it all that was under way.
+    case own(OwnEvent, node: Int, life: Int)
+    case restarted(node: Int, life: Int)
+    case resumed(node: Int, pause: Int)
+    case client
+    case fault
+    case healed(partition: Int)
+    case crash(node: Int, life: Int)
+    /// Somebody looks after the cluster.
+    case operatorLooks
+}
+
+/// What a node's own timers, disk and database report.
+enum OwnEvent {
+    case due
+    case heartbeat
+    case dial(Int)
+    case persisted
+    case synced(count: Int, cuts: Int)
+    case applied(count: Int)
+    case opened(Epoch, isOpen: Bool)
+    case handedOver(Epoch)
+    /// The other members were asked for a later epoch, and had their time to answer.
+    case asked
+    /// A client's.
+    case write(value: Int)
+    case read
+}
+
+/// Who a node says that it is, on each message between peers.
+struct Sender {
+    let place: Int
+    let id: NodeID
+    let uuid: String
+}
+
+/// What goes between any two nodes.
+enum Datagram {
+    case election(ElectionMessage)
+    case members(MemberList)
+    /// The sender leads this epoch, and has no link to whom it tells.
+    case leads(Epoch)
+    case epochWanted
+    case epoch(Epoch)
+    /// To a witness, and what it has on disk after that.
+    case record(InSyncRecord)
+    case recorded(InSyncRecord)
+
+    /// Else it is an answer.
+    var isAsked: Bool {
+        switch self {
+        case .election(.voteReply), .members, .epoch, .recorded: false
+        case .election, .leads, .epochWanted, .record: true
+        }
+    }
+}
+
+/// What goes over the link between a leader and a follower, which dials.
+enum StreamMessage {
+    // From the leader.
+    case welcome(NodeID, by: NodeID, Epoch)
+    /// It leads nobody, or can't let the node in now. It may know who leads.
+    case refused(master: Int?)
+    /// The node was taken out of the cluster.
+    case removed
+    case resume(after: Position?)
+    case entries([Entry])
+    case committed(Commitment)
+    case heartbeat(Heartbeat)
+    case members(MemberList)
+    // From the follower.
+    case join(Applicant)
+    case history(LogHistory)
+    case ack(Ack)
+}
+
+struct Heartbeat {
+    let number: UInt64
+    /// The end of the leader's log that followers are to have.
+    let position: Position
+    let commitment: Commitment
+}
+
+/// How far a follower is.
+struct Ack {
+    var received = Position.start
+    /// The last heartbeat that it heard.
+    var heartbeat: UInt64 = 0
+    var members = Configuration.unknown.stamp
+}

@@ -1,0 +1,62 @@
+import ClusterModel
+import Consensus
+
+extension SimulatedNode {
+    /// With each heartbeat: who keeps up, and what the witness has not answered yet.
+    func reviewInSync() {
+        guard leading?.inSync != nil else { return beginInSync() }
+        guard var leading else { return }
+        let heard = leading.peers.values.filter { $0.isMatched && nowMs - $0.heardMs < SimulatedCluster.electionTimeoutMs / 2 }
+        // Once more: it may not have been answered.
+        let again = leading.inSync?.pending.map { [InSyncSet.Action.record($0)] } ?? []
+        let holders = leading.changes?.installedBy ?? []
+        let found = leading.inSync?.foundInSync(Set(heard.map(\.member.id)).union([id]), quorum: leading.quorum, listHolders: holders)
+        let actions = again + (found ?? [])
+        self.leading = leading
+        perform(actions)
+    }
+
+    /// A witness joined a master that serves: what it wrote until here must be on all that count.
+    private func beginInSync() {
+        guard let leading, leading.isServing, let witness = configuration.witness, leading.changes?.installedBy.contains(witness) == true else {
+            return
+        }
+        self.leading?.inSync = InSyncSet(own: id, epoch: leading.epoch, begun: log.end, configuration: configuration)
+        configureGate()
+        reviewInSync()
+    }
+
+    /// The list of members is another one, or more nodes have it.
+    func witnessChanged() {
+        guard let leading, leading.inSync != nil, configuration.witness == nil else { return }
+        self.leading?.inSync?.witnessLeft()
+        guard self.leading?.inSync?.mayEnd(installedBy: leading.changes?.installedBy ?? []) ?? false else { return }
+        self.leading?.inSync = nil
+        self.leading?.changes?.olderListsElectNobody()
+        if folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return } }
+        configureGate()
+    }
+
+    private func perform(_ actions: [InSyncSet.Action]) {
+        for action in actions {
+            switch action {
+            case .record(let record):
+                guard let witness = configuration.witness else { continue }
+                send(.record(record), to: witness)
+                guard cluster.breaks(.shrinkBeforeRecorded) else { continue }
+                let early = leading?.inSync?.recorded(record) ?? []
+                perform(early)
+            case .count(let nodes):
+                tell("counts on all of \(nodes)")
+                configureGate()
+            }
+        }
+    }
+
+    /// The witness has this on disk.
+    func recorded(_ kept: InSyncRecord) {
+        guard let pending = leading?.inSync?.pending else { return }
+        let actions = (pending == kept ? leading?.inSync?.recorded(kept) : leading?.inSync?.outnumbered(by: kept)) ?? []
+        perform(actions)
+    }
+}

@@ -1,0 +1,201 @@
+import ClusterModel
+import Consensus
+
+extension SimulatedNode {
+    // MARK: Beginning, ending
+
+    /// It was elected.
+    func lead(_ epoch: Epoch) {
+        cluster.checker.leads(name, epoch, log: log)
+        cluster.outcome.elections += 1
+        tell("leads epoch \(epoch) from \(log.end), applied \(applied)")
+        hangUp()
+        guard let (takeover, actions) = Takeover.begun(epoch, own: id, logEnd: log.end) else { return }
+        let epochStart = cluster.breaks(.commitOldEpochByCount) ? 0 : takeover.marker.sequence
+        leading = Leading(
+            epoch: epoch, server: takeover.marker.server, takeover: takeover, tailCount: log.count + 1, isLogOpen: true,
+            quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start, epochStart: epochStart), answered: log.count + 1)
+        guard beginMembership(marker: Position(takeover.marker)) else { return }
+        if configuration.witness != nil {
+            leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.marker), configuration: configuration)
+        }
+        configureGate()
+        perform(actions)
+        heartbeat()
+        mayDieSoon()
+    }
+
+    /// The first master of all, or one of a cluster that does not elect.
+    func leadUnelected() {
+        let epoch = election.epoch
+        guard let writer = WriterID(epoch: epoch, node: id) else { return }
+        cluster.checker.leads(name, epoch, log: log)
+        tell("leads epoch \(epoch) unelected from \(log.end)")
+        log.synced(log.count)
+        election.leadUnelected(nowMs: nowMs)
+        leading = Leading(
+            epoch: epoch, server: writer.server, takeover: nil, tailCount: log.count, isLogOpen: false,
+            quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start), answered: log.count)
+        // In the same step: no link comes between.
+        if !cluster.breaks(.linksBeforeFounding) { guard beginMembership(marker: .start) else { return } }
+        configureGate()
+        heartbeat()
+        put(.opened(epoch, isOpen: true), inUs: cluster.random.number(in: cluster.weather.openUs))
+        mayDieSoon()
+    }
+
+    private func mayDieSoon() {
+        guard cluster.chance(cluster.weather.leaderDiesPercent) else { return }
+        cluster.put(.crash(node: place, life: life), inUs: cluster.random.number(in: cluster.weather.leaderLivesUs))
+    }
+
+    func stopLeading(_ epoch: Epoch, _ why: StepDown) {
+        tell("leads epoch \(epoch) no more: \(why)")
+        guard let leading, leading.epoch == epoch else { return }
+        self.leading = nil
+        for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.breakLink(peer.link, noticeUs: 20_000) }
+        if leading.takeover?.isUntouched ?? false { dial() } else { restartAsSlave() }
+    }
+
+    func tenderMoment() {
+        if cluster.chance(cluster.weather.spitePercent) { cluster.put(.crash(node: place, life: life), inUs: 0) }
+    }
+
+    // MARK: Taking over
+
+    func perform(_ actions: [Takeover.Action]) {
+        for action in actions {
+            switch action {
+            case .appendMarker(let marker):
+                log.append(Entry(server: marker.server, sequence: marker.sequence, value: 0))
+                syncLog()
+            case .apply(let position):
+                _ = following.limit.committed(.upTo(position), applied: log.position(applied))
+                applyMore()
+                leaderApplied()
+            case .open(let server):
+                tell("opens its database as \(server)")
+                guard store({ $0.wrote = true }) else { return }
+                let isOpen = !cluster.chance(cluster.weather.openFailsPercent)
+                put(.opened(election.epoch, isOpen: isOpen), inUs: cluster.random.number(in: cluster.weather.openUs))
+            case .serve: serve()
+            case .resign(let why): perform(election.resign(why, nowMs: nowMs))
+            }
+        }
+    }
+
+    func leaderApplied() {
+        guard var takeover = leading?.takeover else { return }
+        let actions = takeover.applied(to: log.position(applied))
+        leading?.takeover = takeover
+        perform(actions)
+    }
+
+    func opened(_ epoch: Epoch, _ isOpen: Bool) {
+        guard let leading, leading.epoch == epoch else { return }
+        guard var takeover = leading.takeover else { return openedUnelected() }
+        let actions = isOpen ? takeover.opened() : takeover.databaseFailed()
+        self.leading?.takeover = takeover
+        perform(actions)
+    }
+
+    private func openedUnelected() {
+        if cluster.breaks(.linksBeforeFounding), leading?.changes == nil {
+            guard leading?.isLogOpen == true else {
+                leading?.isLogOpen = true
+                return put(.opened(election.epoch, isOpen: true), inUs: cluster.random.number(in: cluster.weather.openUs))
+            }
+            guard beginMembership(marker: .start) else { return }
+            configureGate()
+        }
+        guard store({ ($0.wrote, $0.sentAhead) = (true, false) }) else { return }
+        leading?.isLogOpen = true
+        leaderSynced()
+        openIfSafe()
+    }
+
+    /// Nobody is served before enough nodes hold what its log held when it began.
+    private func openIfSafe() {
+        guard let leading, leading.takeover == nil, leading.isLogOpen, !leading.isOpen, leading.watermarkCount >= leading.tailCount else { return }
+        self.leading?.isOpen = true
+        serve()
+    }
+
+    private func serve() {
+        tell("serves")
+        commit()
+    }
+
+    // MARK: Shipping
+
+    /// All that is written, be it synced here or not; where a restart means no election, only what is synced.
+    func ship() {
+        guard let elected = leading, elected.isLogOpen else { return }
+        let isAhead = elects || !folder.wrote
+        if isAhead, folder.wrote, !folder.sentAhead { guard store({ $0.sentAhead = true }) else { return } }
+        let limit = isAhead ? log.count : log.durable
+        for (place, peer) in elected.peers.sorted(by: { $0.key < $1.key }) where peer.isMatched && peer.member.kind != .witness {
+            var sent = peer.sent
+            while sent < limit {
+                let next = min(limit, sent + cluster.random.number(in: cluster.weather.batch))
+                cluster.send(.entries(Array(log.entries[sent..<next])), on: peer.link, toLeader: false)
+                sent = next
+                if cluster.weather.isThrottled { break }
+            }
+            leading?.peers[place]?.sent = sent
+        }
+    }
+
+    func leaderSynced() {
+        let moved = leading?.quorum.ownIsDurable(to: log.position(log.durable)) == true
+        if log.durable == leading?.tailCount { tenderMoment() }
+        ship()
+        if moved { watermarkMoved() }
+    }
+
+    var commitment: Commitment {
+        guard let quorum = leading?.quorum else { return .upTo(.start) }
+        let waits = quorum.copies > 1 || configuration.witness != nil || leading?.inSync != nil
+        // What was sent ahead of this node's disk, when nodes elected, is there first.
+        return waits || log.durable < log.count ? .upTo(quorum.watermark) : .all
+    }
+
+    func tellCommitment() {
+        for peer in leading?.peers.values.sorted(by: { $0.link < $1.link }) ?? [] where peer.isMatched {
+            cluster.send(.committed(commitment), on: peer.link, toLeader: false)
+        }
+    }
+
+    func watermarkMoved() {
+        guard let before = leading, let count = log.count(upTo: before.quorum.watermark) else { return }
+        let (voters, copies) = counted
+        // Whose folder is gone had it: only nodes that were taken out begin again.
+        let held = voters.compactMap { configuration.member($0) }.count { cluster.node($0)?.holds(log, to: count) ?? true }
+        cluster.checker.watermarkMoved(name, before.epoch, log, from: before.watermarkCount, to: count, held: held, copies: copies)
+        leading?.watermarkCount = count
+        if cluster.chance(50) { tellCommitment() }
+        if var takeover = before.takeover {
+            let actions = takeover.watermarkMoved(to: before.quorum.watermark)
+            leading?.takeover = takeover
+            perform(actions)
+        } else {
+            openIfSafe()
+        }
+        commit()
+    }
+
+    /// The gate lets through what the watermark covers; then clients are answered.
+    private func commit() {
+        guard let leading, leading.isServing else { return }
+        if leading.watermarkCount > applied { show(leading.watermarkCount) }
+        flushed = applied
+        for number in leading.answered..<max(applied, leading.answered) {
+            let entry = log.entries[number]
+            cluster.checker.acknowledged(entry, at: number + 1, by: name)
+            if cluster.isCalm, cluster.calmAcknowledged == 0, entry.passUs > 0 || !cluster.weather.hasLargeWrites {
+                cluster.calmAcknowledged = number + 1
+            }
+        }
+        self.leading?.answered = max(applied, leading.answered)
+    }
+}

@@ -1,0 +1,85 @@
+import ClusterModel
+import Consensus
+
+/// What people do to a cluster: start nodes, take them out, make one master.
+extension SimulatedCluster {
+    /// A node more or less.
+    func changeMembers() {
+        guard !isCalm, let leader, leader.isUp else { return }
+        if breaks(.reconfigureAtOnce) { return leader.replaceMembersAtOnce() }
+        let new = nodes.filter { !$0.isWanted }
+        // The master answered that it is removed: for good, whoever leads next.
+        let isSettled = leader.leading?.changes?.isSettled ?? false
+        let gone = nodes.filter { node in
+            node.isRemoved && node.isUp && isExpendable(node) && isSettled && !leader.configuration.members.contains { $0.uuid == node.folder.uuid }
+        }
+        switch random.number(in: 0..<3) {
+        case 0: new.randomElement(using: &random)?.join(at: leader.place)
+        case 1: gone.randomElement(using: &random)?.joinAnew(at: leader.place)
+        default: remove(by: leader)
+        }
+    }
+
+    private func remove(by leader: SimulatedNode) {
+        let others = leader.configuration.members.filter { $0.id != leader.id }
+        // Mostly they leave enough that the cluster elects.
+        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.configuration.holders.count > 3 || chance(15) else {
+            return
+        }
+        leader.tell("is to remove \(member.id)")
+        leader.remove(member.id)
+    }
+
+    /// Nobody needs what it has: else an operator who empties its folder takes the last copy of something that counted.
+    private func isExpendable(_ node: SimulatedNode) -> Bool { !nodes.contains { $0.isShort } || mayLose(node) }
+
+    /// Where nodes don't elect, a master that can't lead on its own needs somebody who says so.
+    func operatorLooks() {
+        put(.operatorLooks, inUs: 500_000)
+        for node in nodes { node.search() }
+        if let leader {
+            // Where strangers were told to look nobody may know the cluster any more; one that was let in and has no list yet is none the wiser.
+            let known = Set(leader.configuration.members.map(\.uuid))
+            for node in nodes where isCalm && node.isUp && (!node.configuration.isKnown || !known.contains(node.folder.uuid)) {
+                node.look(at: leader.place)
+            }
+            return
+        }
+        let able = nodes.filter { $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.configuration.member($0.id)?.kind == .voter }
+        let best = able.max { ($0.standingEnd, $0.configuration.stamp) < ($1.standingEnd, $1.configuration.stamp) }
+        if let best, !best.elects { best.promote() }
+    }
+}
+
+extension SimulatedNode {
+    func join(at master: Int) {
+        isWanted = true
+        self.master = master
+        tell("is started, and joins \(cluster.nodes[master].name)")
+        start()
+    }
+
+    func look(at master: Int) {
+        self.master = master
+        following.master = master
+        dial()
+    }
+
+    /// It was taken out; with an empty folder it is a new node.
+    func joinAnew(at master: Int) {
+        let number = cluster.nextFolder()
+        tell("begins again as u\(place).\(number)")
+        end()
+        (folder, log, applied, flushed) = (Folder(uuid: "u\(place).\(number)", isWitness: cluster.chance(15)), EntryLog(), 0, 0)
+        (hardStateToCome, stepsToCome, leading, unsyncedSince) = (nil, [], nil, nil)
+        (isFounder, wasRefused) = (false, false)
+        join(at: master)
+    }
+
+    func promote() {
+        guard leading == nil, !isAsking else { return }
+        tell("is to be master")
+        promotedUntilMs = nowMs + 2 * SimulatedCluster.electionTimeoutMs
+        if let standing, standing.mayStand(id) { perform(election.stand(nowMs: nowMs, standing: standing)) }
+    }
+}

@@ -1,0 +1,64 @@
+import ClusterModel
+import Consensus
+
+/// What any two nodes say to each other.
+extension SimulatedNode {
+    func send(_ message: ElectionMessage, to id: NodeID) {
+        if case .configuration = message { send(.members(folder.list), to: id) } else { send(.election(message), to: id) }
+    }
+
+    func send(_ message: Datagram, to id: NodeID) {
+        guard id != self.id, let place = configuration.member(id).flatMap(cluster.node)?.place ?? askers[id] else { return }
+        send(message, at: place)
+    }
+
+    func send(_ message: Datagram, at place: Int) {
+        cluster.sendDatagram(message, from: Sender(place: self.place, id: id, uuid: folder.uuid), to: place)
+    }
+
+    func received(_ message: Datagram, from sender: Sender) {
+        // The newer list counts, whoever has it.
+        if case .members(let list) = message {
+            return list.configuration.stamp < configuration.stamp ? send(.members(folder.list), at: sender.place) : offered(list)
+        }
+        // One of the two does not know the other's list.
+        guard !message.isAsked || folder.list.hears(sender.id, uuid: sender.uuid, own: id) else {
+            return send(.members(folder.list), at: sender.place)
+        }
+        if message.isAsked { askers[sender.id] = sender.place }
+        switch message {
+        case .election(let message): received(message, from: sender.id)
+        case .members: break
+        case .leads(let epoch):
+            send(.epoch(election.epoch), at: sender.place)
+            if epoch >= election.epoch { perform(election.heardLeader(sender.id, epoch: epoch, nowMs: nowMs)) }
+        case .epochWanted: send(.epoch(election.epoch), at: sender.place)
+        case .epoch(let epoch): perform(election.saw(epoch, nowMs: nowMs))
+        case .record(let record):
+            // Of a leader of this epoch, or a later one that has not been heard of yet.
+            perform(election.heardLeader(sender.id, epoch: record.epoch, nowMs: nowMs), then: .keep(record, sender))
+        case .recorded(let record): recorded(record)
+        }
+    }
+
+    private func received(_ message: ElectionMessage, from sender: NodeID) {
+        guard let standing else { return }
+        switch message {
+        case .voteRequest(let request):
+            let believed = Standing(logEnd: .start, configuration: configuration, isElectable: standing.isElectable, trusted: standing.trusted)
+            let votes = cluster.breaks(.voteWithoutLogCheck) ? believed : standing
+            perform(election.received(request, from: sender, nowMs: nowMs, standing: votes))
+        case .voteReply(let reply): perform(election.received(reply, from: sender, nowMs: nowMs, standing: standing))
+        case .timeoutNow(let epoch):
+            perform(election.timeoutNow(epoch, from: sender, nowMs: nowMs, standing: self.standing(isAsked: true) ?? standing))
+        case .configuration: break
+        }
+    }
+
+    /// A witness's: on disk before its leader is answered.
+    func keep(_ record: InSyncRecord, of leader: Sender) {
+        guard record.epoch == election.epoch, folder.isWitness else { return send(.epoch(election.epoch), at: leader.place) }
+        if record.isNewer(than: folder.inSync), !store({ $0.inSync = record }) { return }
+        if let kept = folder.inSync { send(.recorded(kept), at: leader.place) }
+    }
+}

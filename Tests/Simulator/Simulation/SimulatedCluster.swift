@@ -1,0 +1,173 @@
+import ClusterModel
+import Consensus
+
+/// A whole cluster in one process: nodes with disks, databases and clocks, a network between them, clients, and what goes wrong.
+///
+/// All that happens comes out of one queue, all chance out of one seed: the same options give the same run.
+package final class SimulatedCluster {
+    static let electionTimeoutMs = 200
+    static let heartbeatMs = 40
+
+    let options: SimulationOptions
+    let rules: ElectionRules
+    var random: SplitMix64
+    var weather: Weather
+    var queue = EventQueue<Event>()
+    private(set) var nowUs = 0
+    var nodes: [SimulatedNode] = []
+    var links: [Link] = []
+    /// Between which nodes nothing passes, by `from * count + to`: how many partitions say so.
+    var blocked: [Int]
+    var partitions: [[Int]] = []
+    var checker = Checker()
+    var outcome = SimulationOutcome()
+    private var folders = 0
+    private var largeWrites = 0
+    /// In calm, another one comes after this time only: several at once would take a link longer than the cluster has.
+    private var nextLargeUs = 0
+    var isCalm = false
+    var nextValue = 0
+    /// Where the first write stands that was answered in calm; 0: none yet.
+    var calmAcknowledged = 0
+    private let story: ((String) -> Void)?
+
+    package init(_ options: SimulationOptions, story: ((String) -> Void)? = nil) {
+        self.options = options
+        self.story = story
+        random = SplitMix64(seed: options.seed)
+        weather = Weather(&random)
+        let isStrict = random.number(in: 0..<3) == 0
+        rules = ElectionRules(isAutomatic: true, mayLoseWrites: false) { voters in voters >= 3 || isStrict ? voters / 2 + 1 : 1 }
+        let voters = [3, 3, 5, 5, 3, 4][random.number(in: 0..<6)]
+        let drawn = random.number(in: 0..<5)
+        let witness = voters == 4 || drawn == 0 ? voters - 1 : nil
+        blocked = Array(repeating: 0, count: (voters + 2) * (voters + 2))
+        if random.number(in: 0..<5) < 2 { found(voters, witness) } else { begin(voters, witness) }
+        put(.client, inUs: random.number(in: weather.clientGapUs))
+        put(.fault, inUs: random.number(in: weather.faultGapUs))
+        put(.operatorLooks, inUs: 500_000)
+    }
+
+    private func add(_ folder: Folder, isFounder: Bool = false) {
+        nodes.append(SimulatedNode(self, nodes.count, folder, isFounder: isFounder, seed: random.next()))
+    }
+
+    /// A cluster that was founded long ago, all of whose nodes start at once; two more may come.
+    private func begin(_ voters: Int, _ witness: Int?) {
+        let members = (0..<voters).map { place in
+            Member(
+                id: NodeID(rawValue: UInt32(place + 1)) ?? .unnamed, uuid: "u\(place)", address: Self.address(place),
+                kind: place == witness ? .witness : .voter)
+        }
+        let configuration = Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members)
+        for (place, member) in members.enumerated() {
+            add(Folder(uuid: member.uuid, isWitness: place == witness, id: member.id, list: MemberList(configuration)))
+        }
+        for place in voters..<voters + 2 { add(Folder(uuid: "u\(place)", isWitness: chance(30))) }
+        for node in nodes[..<voters] {
+            node.isWanted = true
+            node.start()
+        }
+    }
+
+    /// One node begins a cluster, and the others come to it while it does, or soon after.
+    private func found(_ voters: Int, _ witness: Int?) {
+        add(Folder(uuid: "u0", isWitness: false, id: NodeID(rawValue: 1)), isFounder: true)
+        for place in 1..<voters + 2 { add(Folder(uuid: "u\(place)", isWitness: place == witness)) }
+        nodes[0].isWanted = true
+        nodes[0].start()
+        let withinUs = [5000, 50_000, 1_000_000][random.number(in: 0..<3)]
+        for node in nodes[1..<voters] {
+            (node.isWanted, node.master) = (true, 0)
+            put(.restarted(node: node.place, life: 0), inUs: random.number(in: 0..<withinUs))
+        }
+    }
+
+    static func address(_ place: Int) -> NodeAddress { NodeAddress(host: "n\(place)", port: UInt16(place + 1)) }
+
+    /// The node that this member is; nil: its folder is gone.
+    func node(_ member: Member) -> SimulatedNode? {
+        let place = Int(member.address.port) - 1
+        return nodes.indices.contains(place) && nodes[place].folder.uuid == member.uuid ? nodes[place] : nil
+    }
+
+    /// How long a link takes to pass the next write: a few take longer than an election timeout, and one of those must come through in calm.
+    func nextPassUs() -> Int {
+        guard weather.hasLargeWrites, isCalm ? calmAcknowledged == 0 && nowUs >= nextLargeUs : largeWrites < 3 && chance(2) else { return 0 }
+        largeWrites += 1
+        nextLargeUs = nowUs + 10 * Self.electionTimeoutMs * 1000
+        return random.number(in: 2..<4) * Self.electionTimeoutMs * 1000
+    }
+
+    /// The number of a folder that was made again.
+    func nextFolder() -> Int {
+        folders += 1
+        return folders
+    }
+
+    func put(_ event: Event, inUs: Int) { queue.put(event, atUs: nowUs + inUs) }
+    func chance(_ percent: Int) -> Bool { random.number(in: 0..<100) < percent }
+    func breaks(_ rule: BrokenRule) -> Bool { options.broken == rule }
+
+    func tell(_ words: @autoclosure () -> String) {
+        guard let story else { return }
+        let micros = String(nowUs % 1000 + 1000).dropFirst()
+        story("\(nowUs / 1000).\(micros) \(words())")
+    }
+
+    /// Faults for as long as the options say, then calm, until the cluster is at rest or its time is up.
+    package func run() -> SimulationOutcome {
+        while outcome.events < options.steps, checker.violation == nil, step() {}
+        if checker.violation == nil { settle() }
+        if checker.violation == nil { checker.compare(nodes.map(\.log)) }
+        outcome.violation = checker.violation
+        outcome.acknowledged = checker.acknowledged
+        if let violation = checker.violation { tell("VIOLATED: \(violation)") }
+        return outcome
+    }
+
+    private func settle() {
+        isCalm = true
+        calm()
+        let deadlineUs = nowUs + 60 * Self.electionTimeoutMs * 1000
+        while checker.violation == nil, nowUs < deadlineUs, !isAtRest, step() {}
+        guard checker.violation == nil, !isAtRest else { return }
+        let states = nodes.map { "\($0.name): \($0.words)" }.joined(separator: "; ")
+        checker.report("no leader that takes writes within \(60 * Self.electionTimeoutMs) ms after the last fault; \(states)")
+    }
+
+    /// Somebody serves, has acknowledged a write since the faults ended, and all that were started and not removed are members and have applied what it
+    /// was.
+    private var isAtRest: Bool {
+        // One that was taken out while it was away may think that it leads still.
+        let serving = nodes.filter { $0.isServing && $0.isUp }
+        guard calmAcknowledged > 0, let leader = serving.max(by: { $0.election.epoch < $1.election.epoch }) else { return false }
+        return nodes.allSatisfy { node in
+            guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
+            // Taken out while it was away, with all that it knows: nobody is left to tell it.
+            if leader.folder.list.removed.contains(where: { $0.uuid == node.folder.uuid }) { return true }
+            return leader.configuration.members.contains { $0.uuid == node.folder.uuid } && node.applied >= calmAcknowledged
+        }
+    }
+
+    private func step() -> Bool {
+        guard let (timeUs, event) = queue.take() else { return false }
+        nowUs = timeUs
+        outcome.events += 1
+        switch event {
+        case .datagram(_, let from, let to): if blocked[from.place * nodes.count + to] == 0 { nodes[to].take(event) }
+        case .stream(_, let link, let toLeader):
+            if links[link].isOpen { nodes[toLeader ? links[link].leader : links[link].follower].take(event) }
+        case .linkLost(let link, let atLeader): nodes[atLeader ? links[link].leader : links[link].follower].take(event)
+        case .own(_, let node, let life): if nodes[node].life == life { nodes[node].take(event) }
+        case .restarted(let node, let life): if nodes[node].life == life { nodes[node].restarted() }
+        case .resumed(let node, let pause): nodes[node].resumed(pause)
+        case .crash(let node, let life): if nodes[node].life == life, !isCalm || nodes[node].isDying { nodes[node].crash() }
+        case .client: clientCame()
+        case .fault: faultCame()
+        case .operatorLooks: operatorLooks()
+        case .healed(let partition): heal(partition)
+        }
+        return true
+    }
+}

@@ -1,0 +1,224 @@
+import ClusterModel
+import Consensus
+
+/// One node: what is on its disk, what is in its memory, and the driver that feeds the machines and does what they say.
+final class SimulatedNode {
+    unowned let cluster: SimulatedCluster
+    let place: Int
+    let address: NodeAddress
+    /// Its configuration made it master.
+    var isFounder: Bool
+    /// Its disk is slow.
+    let isLame: Bool
+    /// Where its configuration says that the master is.
+    var master: Int?
+    /// Somebody started it: it is to be up.
+    var isWanted = false
+    /// It knows that it was taken out of the cluster: its master said so, or its list does.
+    var isRemoved: Bool { wasRefused || folder.list.removed.contains { $0.uuid == folder.uuid } }
+    var wasRefused = false
+
+    // On disk.
+    var folder: Folder
+    var log = EntryLog()
+    /// How much its database shows.
+    var applied = 0
+    /// Of that, what a crash leaves for sure.
+    var flushed = 0
+    /// What a crash brings back where lists are not synced.
+    var unsyncedSince: MemberList?
+    /// On its way there.
+    var hardStateToCome: HardState?
+
+    // In memory.
+    var clock: Clock
+    var election: Election
+    var isUp = false
+    /// Its disk took the last it will take in this life.
+    var isDying = false
+    /// Grows with each end of a life: what was under way then never comes.
+    var life = 0
+    var pauses = 0
+    var isPaused = false
+    /// It asks the other members for a later epoch before it leads unelected: until then it has no part in anything.
+    var isAsking = false
+    /// Where those are that asked it something: an answer needs no list of members.
+    var askers: [NodeID: Int] = [:]
+    /// An operator wants it to be master.
+    var promotedUntilMs = Int.min
+    var following = Following()
+    var leading: Leading?
+    var isSyncing = false
+    var isApplying = false
+    var restartsAsNew = true
+    private var dueUs = Int.max
+    /// Waits for the hard state to be on disk.
+    var stepsToCome: [Step] = []
+    private var inbox: [Event] = []
+
+    /// What is done in order, and waits for the disk.
+    enum Step {
+        case election(Election.Action)
+        case admitted(NodeID, Epoch, link: Int)
+        case keep(InSyncRecord, Sender)
+    }
+
+    init(_ cluster: SimulatedCluster, _ place: Int, _ folder: Folder, isFounder: Bool, seed: UInt64) {
+        self.cluster = cluster
+        self.place = place
+        self.folder = folder
+        self.isFounder = isFounder
+        address = SimulatedCluster.address(place)
+        isLame = Int((seed >> 16) % 100) < cluster.weather.lamePercent
+        clock = Clock(baseUs: Int(seed % 1_000_000_000), permille: 800 + Int(seed >> 32) % 401)
+        election = Election(
+            own: folder.id ?? .unnamed, hardState: folder.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: seed, nowMs: 0)
+    }
+
+    /// The number it has, or the one it answers with until its master gives it one.
+    var id: NodeID { folder.id ?? .unnamed }
+    var configuration: Configuration { folder.list.configuration }
+    var nowMs: Int { clock.nowMs(cluster.nowUs) }
+
+    var name: String { "\(id)/\(folder.uuid)" }
+    var words: String {
+        "\(isUp ? "up" : "down") \(election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")") in \(election.epoch),"
+            + " log \(log.end) durable \(log.durable) applied \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(configuration.words)"
+    }
+
+    func tell(_ words: @autoclosure () -> String) { cluster.tell("node \(name): \(words())") }
+    func put(_ event: OwnEvent, inUs: Int) { cluster.put(.own(event, node: place, life: life), inUs: inUs) }
+
+    // MARK: Who it is in an election
+
+    var elects: Bool { cluster.rules.elects(configuration) }
+
+    /// Nil while its part is not known.
+    var standing: Standing? { standing(isAsked: nowMs < promotedUntilMs) }
+
+    /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
+    func standing(isAsked: Bool) -> Standing? {
+        if isAsking { return nil }
+        if let leading {
+            let position = leading.takeover.map { Position($0.marker) } ?? log.position(applied)
+            let end = max(log.position(log.durable), position)
+            return Standing(logEnd: LogEnd(end), configuration: configuration, isElectable: false)
+        }
+        if folder.isWitness { return Standing(logEnd: .start, configuration: configuration, isElectable: false, trusted: trusted) }
+        return Standing(
+            logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), configuration: configuration,
+            isElectable: Candidacy(isWanted: elects || isAsked).isElectable)
+    }
+
+    private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? configuration.holders : folder.inSync?.members ?? [] }
+
+    // MARK: Events
+
+    func take(_ event: Event) {
+        guard isUp else { return }
+        if isPaused || hardStateToCome != nil, !isPersisted(event) {
+            inbox.append(event)
+        } else {
+            handle(event)
+            scheduleDue()
+        }
+    }
+
+    private func isPersisted(_ event: Event) -> Bool {
+        if case .own(.persisted, _, _) = event { !isPaused } else { false }
+    }
+
+    func drain() {
+        let waiting = inbox
+        inbox = []
+        for event in waiting { take(event) }
+        scheduleDue()
+    }
+
+    func forgetEvents() {
+        inbox = []
+        dueUs = .max
+    }
+
+    private func handle(_ event: Event) {
+        switch event {
+        case .datagram(let message, let from, _): received(message, from: from)
+        case .stream(let message, let link, let toLeader):
+            guard cluster.links[link].isOpen else { return }
+            if toLeader { leaderReceived(message, on: link) } else { followerReceived(message, on: link) }
+        case .linkLost(let link, let atLeader): if atLeader { leaderLost(link) } else { followerLost(link) }
+        case .own(let event, _, let life): if life == self.life { handle(event) }
+        case .restarted, .resumed, .client, .fault, .healed, .crash, .operatorLooks: break
+        }
+    }
+
+    private func handle(_ event: OwnEvent) {
+        switch event {
+        case .due: if let standing { perform(election.ticked(nowMs: nowMs, standing: standing)) }
+        case .heartbeat: heartbeat()
+        case .dial(let number): if number == following.dials { dial() }
+        case .persisted: persisted()
+        case .synced(let count, let cuts): synced(count, cuts: cuts)
+        case .applied(let count): appliedMore(to: count)
+        case .opened(let epoch, let isOpen): opened(epoch, isOpen)
+        case .handedOver(let epoch): handOverEnded(epoch)
+        case .asked: asked()
+        case .write(let value): write(value)
+        case .read: read()
+        }
+    }
+
+    func scheduleDue() {
+        guard isUp, !election.isLeader else { return }
+        let wantedUs = clock.timeUs(ofMs: election.dueMs, nowUs: cluster.nowUs)
+        // A timer that is set already and comes earlier does no harm; it asks again.
+        guard wantedUs < dueUs || dueUs <= cluster.nowUs else { return }
+        // What is due can't be done without a standing; it is looked at again.
+        dueUs = standing == nil ? max(wantedUs, cluster.nowUs + 25_000) : wantedUs
+        put(.due, inUs: max(1, dueUs - cluster.nowUs))
+    }
+
+    // MARK: Actions of the election
+
+    func perform(_ actions: [Election.Action], then step: Step? = nil) {
+        stepsToCome += actions.map { .election($0) }
+        if let step { stepsToCome.append(step) }
+        goOn()
+    }
+
+    private func goOn() {
+        while hardStateToCome == nil, !stepsToCome.isEmpty {
+            switch stepsToCome.removeFirst() {
+            case .election(let action): perform(action)
+            case .admitted(let leader, let epoch, let link): admitted(leader, epoch, link)
+            case .keep(let record, let leader): keep(record, of: leader)
+            }
+        }
+    }
+
+    private func perform(_ action: Election.Action) {
+        switch action {
+        case .persist(let state):
+            if !cluster.breaks(.voteNotPersisted) { persist(state) }
+            epochBegan(state.epoch)
+        case .send(let message, let to): send(message, to: to)
+        case .lead(let epoch): lead(epoch)
+        case .follow(let leader, let epoch):
+            tell("follows \(leader?.description ?? "nobody") in epoch \(epoch)")
+            if let leader { follow(leader) }
+        case .stopLeading(let epoch, let why): stopLeading(epoch, why)
+        }
+    }
+
+    func persist(_ state: HardState) {
+        hardStateToCome = state
+        put(.persisted, inUs: cluster.random.number(in: cluster.weather.persistUs))
+    }
+
+    private func persisted() {
+        if let hardStateToCome { folder.hardState = hardStateToCome }
+        hardStateToCome = nil
+        goOn()
+        if hardStateToCome == nil, isUp { drain() }
+    }
+}

@@ -1,9 +1,0 @@
-# For the quick start's cluster: prometheus --config.file examples/prometheus/prometheus.yml
-global:
-  scrape_interval: 5s
-  evaluation_interval: 5s
-rule_files: [alerts.yml]
-scrape_configs:
-  - job_name: ddbnode
-    static_configs:
-      - targets: ["127.0.0.1:7201", "127.0.0.1:7202", "127.0.0.1:7203"]
