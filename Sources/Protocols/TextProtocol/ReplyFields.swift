@@ -21,14 +21,6 @@ package struct StatementFields: Equatable, Sendable {
     }
 }
 
-/// A part of the `OK` that answers a command.
-package enum ReplyField: Equatable, Sendable {
-    /// A word without a value.
-    case word(String)
-    case text(String, String)
-    case number(String, UInt64)
-}
-
 /// The replies to the commands whose answer is a single line.
 extension [ReplyField] {
     package static func pong(node: NodeID, role: String) -> [ReplyField] {
@@ -48,69 +40,10 @@ extension [ReplyField] {
     package static var bye: [ReplyField] { [.word("bye")] }
 }
 
-/// An error as a client is told it.
-package struct ReplyError: Error, Equatable, Sendable {
-    package enum Code: Equatable, Sendable {
-        /// MariaDB's own.
-        case database(UInt16)
-        case node(ProtocolErrorCode)
-    }
-
-    package let code: Code
-    /// The SQLSTATE: five characters.
-    package let state: String
-    /// Any bytes, UTF-8 as a rule; control characters are written as spaces.
-    package let message: [UInt8]
-    /// The transaction that the statement belongs to is over for sure, and left nothing; the session goes on.
-    package var isRolledBack = false
-
-    /// MariaDB's own error.
-    package init(number: UInt16, state: String, message: [UInt8]) {
-        self.code = .database(number)
-        self.state = state
-        self.message = message
-    }
-
-    /// An error of the node: what was refused or failed, why, and what to do next.
-    package init(_ code: ProtocolErrorCode, _ message: String) {
-        self.code = .node(code)
-        self.state = code.state
-        self.message = Array(message.utf8)
-    }
-
-    /// What another node told, to be told again; nil where its code is none that this node knows.
+extension ReplyError {
+    /// Converts an error that another node sent as text. Returns nil if this node does not know its code.
     package init?(_ failure: ReplyFailure) {
-        if let number = UInt16(failure.code) {
-            code = .database(number)
-        } else if let word = ProtocolErrorCode(rawValue: failure.code) {
-            code = .node(word)
-        } else {
-            return nil
-        }
-        state = failure.state
-        message = failure.message
-    }
-
-    private init(code: Code, state: String, message: [UInt8]) {
-        self.code = code
-        self.state = state
-        self.message = message
-    }
-
-    /// The same error, and in parentheses what it is about.
-    package func adding(_ words: String) -> ReplyError {
-        var error = ReplyError(code: code, state: state, message: message + Array(" (\(words))".utf8))
-        error.isRolledBack = isRolledBack
-        return error
-    }
-
-    package var text: String { String(decoding: message, as: UTF8.self) }
-
-    /// Code and message.
-    package var words: String {
-        switch code {
-        case .database(let number): "\(number): \(text)"
-        case .node(let word): "\(word.rawValue): \(text)"
-        }
+        guard let code = UInt16(failure.code).map(Code.database) ?? ProtocolErrorCode(rawValue: failure.code).map(Code.node) else { return nil }
+        self.init(code: code, state: failure.state, message: failure.message)
     }
 }

@@ -65,16 +65,6 @@ package enum Command: Equatable, Sendable {
     case forwarded(by: NodeID, version: Int)
 }
 
-/// What a connection's reads promise.
-package enum ReadConsistency: String, CaseIterable, Sendable {
-    /// Whatever is applied on the node.
-    case local
-    /// At least what the connection itself wrote and read.
-    case session
-    /// Everything that anybody was told is written before the read came.
-    case linearizable
-}
-
 /// How the replies of a connection are written.
 package enum ReplyFormat: String, CaseIterable, Sendable {
     case tsv
