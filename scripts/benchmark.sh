@@ -2,7 +2,8 @@
 # Compares ddbnode with plain MariaDB set-ups of the same settings, side by side on this machine, and tries its limits.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
-for part in measure servers selects mysql loops writes tls replication failover snapshots node limits; do source "$root/scripts/benchmark/$part.sh"; done
+source "$root/Tests/Harness/harness.sh"
+for part in measure servers selects mysql loops writes tls replication failover snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
 
 usage() {
     cat <<TEXT
@@ -126,7 +127,7 @@ for ((index = 1; index < ${#comparisons[@]}; index += 2)); do
     declare -F "${comparisons[index]}" >/dev/null || fail "there is no function ${comparisons[index]}"
 done
 read_arguments "$@"
-packages+=(sysbench)
+packages+=(sysbench python3)
 [ -z "$profile" ] || packages+=(linux-perf)
 for name in $(names); do
     case $name in mysql-* | half-open) ! chosen "$name" || { packages+=(haproxy); break; } ;; esac

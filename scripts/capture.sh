@@ -2,6 +2,7 @@
 # Records all traffic of a busy cluster on three hosts, and fails where SQL, a row, a user's name or a secret can be read in it.
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
+source "$root/Tests/Harness/harness.sh"
 
 usage() {
     cat <<TEXT
@@ -16,34 +17,21 @@ TEXT
 }
 case ${1:-} in '') ;; -h | --help) usage; exit 0 ;; *) usage >&2; exit 2 ;; esac
 
-packages+=(iproute2 tcpdump)
+packages+=(iproute2 tcpdump python3)
 install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release >&2; fi
 
-# Within 198.18.0.0/15, which is set apart for tests (RFC 2544).
-bridge=ddbw$$ net=198.$((18 + $$ / 256 % 2)).$(($$ % 256)) pids=()
+bridge=ddbw$$
 user=capturedname password=capturedpassword secret=the-secret-of-these-nodes row=capturedrowvalue canary=saidintheclear
 work=$(mktemp -d)
 
 end() {
-    local node
-    kill -KILL "${pids[@]}" 2>/dev/null || true
-    wait 2>/dev/null
-    for node in 1 2 3; do ip netns del "$bridge-$node" 2>/dev/null || true; done
-    ip link del $bridge 2>/dev/null || true
+    harness kill tcpdump node1 node2 node3 || true
+    harness delete-network $bridge || true
     # The databases end with their nodes, a moment later.
     rm -rf "$work" 2>/dev/null || rm -rf "$work"
 }
 trap end EXIT
-
-make_hosts() {
-    local node
-    ip link add $bridge up type bridge && ip addr add "$net.254/24" dev $bridge || return
-    for node in 1 2 3; do
-        ip netns add "$bridge-$node" && ip link add "$bridge-$node" up master $bridge type veth peer name eth0 netns "$bridge-$node" &&
-            ip -n "$bridge-$node" -batch - <<<"addr add $net.$node/24 dev eth0"$'\nlink set eth0 up\nlink set lo up' || return
-    done
-}
 
 await() {
     local until=$((SECONDS + 120))
@@ -51,17 +39,6 @@ await() {
         [ $SECONDS -lt $until ] || fail "not within 120 s: $*: $(cat "$work/last")"
         sleep 0.1
     done
-}
-
-start_node() {
-    local role='"role": "slave", "master": "'$net'.1:7001"'
-    [ "$1" -ne 1 ] || role='"role": "master"'
-    cat >"$work/$1.json" <<JSON
-{$role, "id": $1, "listen": "$net.$1:7001", "mysql": {"listen": "$net.$1:7101"}, "data": "$work/$1",
- "cluster": {"secret": "$secret"}, "authentication": "accounts", "tls": {"clients": "require"}}
-JSON
-    ip netns exec "$bridge-$1" "$binary" --config "$work/$1.json" --no-console >"$work/$1.log" 2>&1 &
-    pids[$1]=$!
 }
 
 by_driver() { MYSQL_PWD=$password timeout 60 mariadb --no-defaults --ssl -h "$net.$1" -P 7101 -u $user -N -e "$2"; }
@@ -80,30 +57,25 @@ load() {
 }
 
 umask 077
-make_hosts || { say "capture.sh: network namespaces can't be made here; run it as root" >&2; exit 77; }
-tcpdump -i $bridge -Z root -B 131072 -U -w "$work/traffic" 2>"$work/tcpdump.log" &
-pids[0]=$!
+net=$(harness create-network $bridge) || { say "capture.sh: network namespaces can't be made here; run it as root" >&2; exit 77; }
+harness spawn tcpdump tcpdump -i $bridge -Z root -B 131072 -U -w "$work/traffic"
 await grep listening "$work/tcpdump.log"
 echo $password >"$work/password"
-for node in 1 2 3; do start_node $node; done
-await timeout 60 "$binary" console "$work/1" -e "CREATE USER IF NOT EXISTS $user IDENTIFIED BY '$password'; CREATE DATABASE IF NOT EXISTS captureddb"
-await timeout 60 mariadb --no-defaults -S "$work/1/mariadb.sock" -e "GRANT ALL ON *.* TO $user; CREATE TABLE IF NOT EXISTS captureddb.t (id SERIAL, v TEXT)"
+harness cluster $bridge "$binary" '{"cluster": {"secret": "'$secret'"}, "authentication": "accounts", "tls": {"clients": "require"}}'
+await timeout 60 "$binary" console "$work/node1" -e "CREATE USER IF NOT EXISTS $user IDENTIFIED BY '$password'; CREATE DATABASE IF NOT EXISTS captureddb"
+await timeout 60 mariadb --no-defaults -S "$work/node1/mariadb.sock" -e "GRANT ALL ON *.* TO $user; CREATE TABLE IF NOT EXISTS captureddb.t (id SERIAL, v TEXT)"
 load 1 2 3
 await by_text 3 .rebuild
-await grep 'the snapshot is in use' "$work/3/audit.log"
+await grep 'the snapshot is in use' "$work/node3/audit.log"
 for node in 3 2 1; do await is_well $node; done
 await by_text 2 .verify
-disown "${pids[1]}"
-kill -KILL "${pids[1]}"
-unset 'pids[1]'
+harness kill node1
 load 2 3
 
 # What does cross in the clear, from node to node, is found: so the search below can fail.
 ip netns exec "$bridge-2" nc -N -w 10 "$net.3" 7001 <<<$canary >/dev/null
 await grep -a $canary "$work/traffic"
-kill "${pids[0]}"
-wait "${pids[0]}"
-unset 'pids[0]'
+harness stop tcpdump
 grep -q '^0 packets dropped' "$work/tcpdump.log" || fail "tcpdump missed packets: $(cat "$work/tcpdump.log")"
 for word in $user $password $secret $row captureddb 'INSERT INTO' 'SELECT ' 'CREATE ' ibdata1; do
     ! grep -aqF "$word" "$work/traffic" || fail "\"$word\" crossed the network in the clear"

@@ -25,7 +25,7 @@ suites:
                 --only: files whose name matches TEXT, a regular expression
 
 Without a suite: all of them, in two hours or so; --short: some tests of each. What they need is installed: Debian packages, and Python's in a folder of
-their own. Differences that are meant are listed, each with its reason, in scripts/compatibility/known-differences.txt. \$DDBNODE names a binary to test instead of
+their own. Differences that are meant are listed, each with its reason, in Tests/Compatibility/Drivers/known-differences.txt. \$DDBNODE names a binary to test instead of
 building one.
 
 exit codes: 0 no difference without a reason; 1 there is one; 2 wrong command line
@@ -76,7 +76,7 @@ homes=() result=0
 trap 'rm -rf "${homes[@]}"' EXIT
 run() {
     homes+=("$(mktemp -d "$1/run-XXXXXX")")
-    "$kept/python/bin/python" -B "$root/scripts/compatibility/$2" --ddbnode "$binary" --home "${homes[-1]}" "${@:3}" || result=1
+    PYTHONPATH=$root/Tests "$kept/python/bin/python" -B "$root/Tests/Compatibility/Drivers/$2" --ddbnode "$binary" --home "${homes[-1]}" "${@:3}" || result=1
 }
 drivers=()
 for suite in ${suites[@]+"${suites[@]}"}; do [ "$suite" = mysqltest ] || drivers+=("$suite"); done

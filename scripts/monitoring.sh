@@ -3,10 +3,11 @@
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
 
-case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/scripts/monitoring/run.py" --help ;; esac
+export PYTHONPATH=$root/Tests
+case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/Tests/Monitoring/run.py" --help ;; esac
 packages+=(python3 iproute2 prometheus chromium fonts-dejavu-core haproxy sysbench)
 # Later releases of Debian have it apart.
 ! apt-cache show promtool 2>/dev/null | grep '^Package:' >/dev/null || packages+=(promtool)
 install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release >&2; fi
-DDBNODE=$binary PATH=$PATH:/usr/sbin exec python3 -B "$root/scripts/monitoring/run.py" "$@"
+DDBNODE=$binary PATH=$PATH:/usr/sbin exec python3 -B "$root/Tests/Monitoring/run.py" "$@"

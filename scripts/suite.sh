@@ -15,7 +15,7 @@ usage: scripts/suite.sh [--only TEXT]... [--files N] [--after FILE] [--short] [-
 
 With \$TMPDIR or DIR in memory, such as in /dev/shm, all of them take an hour less.
 
-Differences that are meant are listed, each with its reason, in scripts/suite/known-differences.txt. \$DDBNODE names a binary to test instead of building
+Differences that are meant are listed, each with its reason, in Tests/Compatibility/ServerSuite/known-differences.txt. \$DDBNODE names a binary to test instead of building
 one, \$SUITE one of the program itself. What is run and compared: Docs/Testing.md.
 
 exit codes: 0 no difference without a reason; 1 there is one, or a slave stopped or differs; 2 wrong command line
@@ -43,4 +43,4 @@ packages+=(mariadb-test-data)
 install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then ddbnode=$DDBNODE; else build_release >&2; ddbnode=$binary; fi
 if [ -n "${SUITE:-}" ]; then suite=$SUITE; else build_suite; fi
-exec "$suite" --ddbnode "$ddbnode" --known "$root/scripts/suite/known-differences.txt" ${arguments[@]+"${arguments[@]}"}
+exec "$suite" --ddbnode "$ddbnode" --known "$root/Tests/Compatibility/ServerSuite/known-differences.txt" ${arguments[@]+"${arguments[@]}"}

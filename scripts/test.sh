@@ -38,7 +38,7 @@ long='Damages|Leaks|Limits|Rights|SlowLinks|Verifying|Watches'
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
 lint_scripts() {
     local tools=.build/lint-tools shell python
-    mapfile -t shell < <(find scripts -name '*.sh' | grep -vxFf scripts/lint-exempt.txt)
+    mapfile -t shell < <(find scripts Tests -name '*.sh' | grep -vxFf scripts/lint-exempt.txt)
     mapfile -t python < <(find scripts Tests -name '*.py' | grep -vxFf scripts/lint-exempt.txt)
     if [ ! -x $tools/bin/mypy ]; then
         python3 -m venv $tools && $tools/bin/pip install --quiet --disable-pip-version-check 'ruff>=0.8,<1' 'mypy>=1.13,<3' ||
@@ -53,7 +53,7 @@ lint() {
     say "== lint"
     swift format lint --strict --recursive --parallel Sources Tests Package.swift
     local script
-    for script in scripts/*.sh scripts/benchmark/*.sh scripts/test/* .ci/run; do bash -n "$script"; done
+    for script in scripts/*.sh Tests/Benchmarks/Scripts/*.sh scripts/test/* .ci/run; do bash -n "$script"; done
     lint_scripts
     # Of 100.
     systemd-analyze security --offline=true --threshold=20 scripts/systemd/ddbnode.service >/dev/null || fail "the service is not confined as it should be"

@@ -4,8 +4,9 @@ set -euo pipefail
 # shellcheck source=scripts/common.sh
 source "$(dirname "$0")/common.sh"
 
-case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/scripts/acceptance/upgrade.py" --help ;; esac
+export PYTHONPATH=$root/Tests
+case " $* " in *" --help "* | *" -h "*) exec python3 -B "$root/Tests/Acceptance/upgrade.py" --help ;; esac
 packages+=(python3 git)
 install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then binary=$DDBNODE; else build_release >&2; fi
-DDBNODE=$binary exec python3 -B "$root/scripts/acceptance/upgrade.py" "$@"
+DDBNODE=$binary exec python3 -B "$root/Tests/Acceptance/upgrade.py" "$@"

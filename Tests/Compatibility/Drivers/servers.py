@@ -1,13 +1,14 @@
 """A plain MariaDB server, and a cluster of nodes, with the same account."""
-import json
 import os
 import pathlib
-import shutil
-import socket
 import subprocess
-import time
 
 import drops
+from Harness.checks import wait
+from Harness.cluster import Node
+from Harness.network import free_port
+from Harness.processes import spawn, stop
+from Harness.server import install_database, server_command
 
 USER, PASSWORD = "suite", "suite-password"
 DATABASES = ["test", "test_schema"]
@@ -15,22 +16,8 @@ DATABASES = ["test", "test_schema"]
 
 def free_ports(count):
     """Below the range that the kernel hands out itself and those of the other tests, and others for runs that begin together."""
-    found, port = [], 10000 + os.getpid() % 480 * 10
-    while len(found) < count:
-        port += 1
-        with socket.socket() as trial:
-            if trial.connect_ex(("127.0.0.1", port)) != 0:
-                found.append(port)
-    return found
-
-
-def wait(what, check, seconds=90):
-    until = time.monotonic() + seconds
-    while time.monotonic() < until:
-        if check():
-            return
-        time.sleep(0.1)
-    raise SystemExit(f"compatibility: {what} did not happen within {seconds} s")
+    candidates = iter(range(10001 + os.getpid() % 480 * 10, 65536))
+    return [free_port(candidates) for _ in range(count)]
 
 
 def client(port, sql, user=USER, password=PASSWORD):
@@ -45,19 +32,12 @@ class Servers:
         """`files`: statements may write into a folder of the server's."""
         self.home, self.ddbnode, self.files, self.processes, self.nodes = home, ddbnode, files, [], {}
 
-    def start(self, command, log, **more):
-        with open(self.home / log, "w") as output:
-            self.processes.append(subprocess.Popen(command, stdout=output, stderr=subprocess.STDOUT, start_new_session=True, **more))
-        return self.processes[-1]
-
     def begin(self):
         ports = free_ports(7)
         self.plain, self.master = ports[0], ports[4]
         data = self.home / "plain"
         own = ["--user=root"] if os.geteuid() == 0 else []
-        subprocess.run(
-            ["mariadb-install-db", "--no-defaults", f"--datadir={data}", "--skip-test-db", "--auth-root-authentication-method=normal", *own],
-            check=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        install_database(data, "--auth-root-authentication-method=normal", *own)
         accounts = f"CREATE USER {USER}@localhost IDENTIFIED BY '{PASSWORD}'; GRANT ALL ON *.* TO {USER}@localhost WITH GRANT OPTION"
         first = self.home / "first.sql"
         first.write_text(accounts.replace("; ", ";\n") + ";\n")
@@ -69,24 +49,19 @@ class Servers:
                        check=True, capture_output=True)
         certificate.write_text(certificate.read_text() + pathlib.Path(f"{certificate}.new").read_text())
         # As a node's own server, where that can show.
-        self.start(
-            [shutil.which("mariadbd", path=os.environ["PATH"] + ":/usr/sbin"), "--no-defaults", f"--datadir={data}", f"--socket={self.home}/plain.sock",
-             f"--tmpdir={self.home}", f"--port={self.plain}", "--bind-address=127.0.0.1", f"--init-file={first}", "--character-set-server=utf8mb4",
-             "--collation-server=utf8mb4_general_ci", "--log-bin", "--binlog-format=ROW", "--server-id=1", "--log-bin-trust-function-creators=1",
-             "--max-allowed-packet=64M", "--performance-schema=0", "--innodb-flush-log-at-trx-commit=0", f"--secure-file-priv={files}",
-             f"--ssl-cert={certificate}", f"--ssl-key={certificate}", *own], "plain.log")
+        command = server_command(
+            self.plain, datadir=data, socket=self.home / "plain.sock", tmpdir=self.home, init_file=first, character_set_server="utf8mb4",
+            collation_server="utf8mb4_general_ci", binlog_format="ROW", server_id=1, log_bin_trust_function_creators=1, max_allowed_packet="64M",
+            performance_schema=0, innodb_flush_log_at_trx_commit=0, secure_file_priv=files, ssl_cert=certificate, ssl_key=certificate)
+        self.processes.append(spawn(self.home / "plain.log", [*command, "--log-bin", *own]))
         nodes = zip(ports[1:4], ports[4:7])
         environment = {**os.environ, "HOME": str(self.home)}
         for number, (port, drivers) in enumerate(nodes, 1):
-            role = {"role": "master"} if number == 1 else {"role": "slave", "master": f"127.0.0.1:{ports[1]}"}
-            settings = {**role, "id": number, "listen": f"127.0.0.1:{port}", "mysql": {"listen": f"127.0.0.1:{drivers}"}, "authentication": "accounts",
-                        "http": {"listen": "off"}, "data": str(self.home / f"node{number}")}
+            settings = {"authentication": "accounts", "http": {"listen": "off"}}
             if number == 1 and self.files:
                 settings["session"] = {"files": True}
-            file = self.home / f"node{number}.json"
-            file.write_text(json.dumps(settings))
-            command = [self.ddbnode, "--config", str(file), "--no-console"], f"node{number}.log"
-            self.nodes[drivers] = (self.start(*command, env=environment), command, environment)
+            self.nodes[drivers] = Node(
+                self.home, number, self.ddbnode, self.nodes.get(self.master), settings, port=port, mysql_port=drivers, environment=environment).start()
             if number == 1:
                 folder = [self.ddbnode, "console", str(self.home / "node1"), "-e"]
                 for sql in accounts.split("; "):
@@ -103,8 +78,7 @@ class Servers:
         return next((port for port in self.nodes if client(port, "SELECT @@read_only").stdout.strip() == "0"), None)
 
     def restart(self, port):
-        _, command, environment = self.nodes[port]
-        self.nodes[port] = (self.start(*command, env=environment), command, environment)
+        self.nodes[port].start()
         wait(f"the node at port {port}", lambda: client(port, "SELECT 1").returncode == 0)
 
     def clear(self):
@@ -124,10 +98,4 @@ class Servers:
         client(self.direct, f".wait {position} 60000")
 
     def end(self):
-        for process in reversed(self.processes):
-            process.terminate()
-        for process in self.processes:
-            try:
-                process.wait(60)
-            except subprocess.TimeoutExpired:
-                process.kill()
+        stop([node.process for node in reversed(self.nodes.values())] + self.processes, seconds=60)

@@ -18,6 +18,7 @@ import cost
 import faults
 import metrics
 from cluster import ROOT, Cluster
+from Harness.checks import exit_on_failure
 
 PARTS = {"metrics": metrics.run, "faults": faults.run, "haproxy": balancer.run, "cost": cost.run}
 
@@ -34,7 +35,7 @@ if set(options.parts) - set(PARTS):
     parser.error(f"the parts are: {', '.join(PARTS)}")
 sys.stdout.reconfigure(line_buffering=True)
 signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
-with Cluster() as cluster:
+with exit_on_failure("monitoring"), Cluster() as cluster:
     cluster.begin()
     for part in options.parts or PARTS:
         cluster.settle()

@@ -11,6 +11,7 @@ import time
 import xml.etree.ElementTree as xml
 
 from drivers import Drivers
+from Harness.checks import exit_on_failure
 from servers import PASSWORD, USER, Servers, client
 
 HERE = pathlib.Path(__file__).parent
@@ -105,7 +106,7 @@ class Suites(Drivers):
                 for line in program.stdout:
                     lines.append(line.strip())
                     if line.strip() == "100" and port != servers.plain:
-                        servers.nodes[first][0].kill()
+                        servers.nodes[first].stop(signal.SIGKILL)
             if port != servers.plain:
                 print(f"  {name}: {lines[-1]}", file=sys.stderr)
                 servers.restart(first)
@@ -145,6 +146,7 @@ class Suites(Drivers):
         return Applications(self.home, self.home.parent / "packages", servers.direct if port == servers.slave else port, servers).outcomes(self.short)
 
 
+@exit_on_failure("compatibility")
 def main():
     every = "programs go php perl node mysqlclient aiomysql connector sqlalchemy django client applications failover".split()
     parser = argparse.ArgumentParser()

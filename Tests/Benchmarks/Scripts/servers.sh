@@ -22,22 +22,14 @@ await() {
 
 # TERM to all of them, then a wait; what doesn't end in time is killed.
 stop() {
-    local name pid until=$((SECONDS + 40))
+    local name
+    harness stop "$@"
+    # The remaining pid files belong to the load generators and profilers that measure.sh started.
     for name in "$@"; do
-        # One that was stopped in the other sense would not hear it.
-        if runs "$name"; then kill -TERM "$(pid_of "$name")" && kill -CONT "$(pid_of "$name")" || true; fi
-    done
-    for name in "$@"; do
-        while runs "$name"; do
-            [ $SECONDS -lt $until ] || kill -KILL "$(pid_of "$name")" 2>/dev/null || true
-            sleep 0.02
-        done
+        ! runs "$name" || kill -KILL "$(pid_of "$name")" || true
         rm -f "$work/$name.pid"
     done
 }
-
-# A second process of the same name would be one that nobody stops.
-need_stopped() { ! runs "$1" || fail "$1 runs already"; }
 
 stop_all() {
     local names=() file
@@ -66,12 +58,8 @@ place_slave() {
 
 # start_node <name> <flag>...; does not wait.
 start_node() {
-    local name=$1
-    shift
-    need_stopped "$name"
-    choose_port "$name"
-    "$ddbnode" "$@" --data "$work/$name" --listen "127.0.0.1:$(port_of "$name")" --no-console >>"$work/$name.log" 2>&1 </dev/null &
-    echo $! >"$work/$name.pid"
+    choose_port "$1"
+    harness node "$1" "$ddbnode" "$(port_of "$1")" "${@:2}"
 }
 
 node_at() { echo "node:$(port_of "$1")"; }
@@ -100,12 +88,9 @@ need_settings() {
     stop_and_forget settings-slave settings-master
 }
 
-# An empty data directory to copy.
-need_seed() {
-    [ ! -d "$work/seed" ] || return 0
-    mkdir "$work/seed"
-    mariadb-install-db --no-defaults --force --skip-test-db --skip-name-resolve --datadir="$work/seed" \
-        --auth-root-authentication-method=socket --user="$(id -un)" >"$work/seed.log" 2>&1 || fail "mariadb-install-db failed: $(cat "$work/seed.log")"
+# The init file of every server.
+need_accounts() {
+    [ ! -f "$work/accounts.sql" ] || return 0
     cat >"$work/accounts.sql" <<SQL
 SET SESSION sql_log_bin = 0;
 CREATE OR REPLACE USER bench@localhost IDENTIFIED BY '$password';
@@ -115,35 +100,14 @@ GRANT ALL PRIVILEGES ON *.* TO bench@127.0.0.1 WITH GRANT OPTION;
 SQL
 }
 
-# server_arguments <name> <role> <id>: those of a node's database of that role, but for where it lives and that it has a port.
-server_arguments() {
-    local home=$work/$1 argument
-    arguments=()
-    while IFS= read -r argument; do
-        case $argument in
-            --datadir=* | --tmpdir=* | --socket=* | --pid-file=* | --init-file=* | --secure-file-priv=* | --server-id=* | --skip-networking | --ssl-*) ;;
-            *) arguments+=("$argument") ;;
-        esac
-    done <"$work/settings/$2"
-    arguments+=(--datadir="$home/data" --tmpdir="$home/tmp" --socket="$home/mariadb.sock" --pid-file="$home/mariadb.pid"
-        --init-file="$work/accounts.sql" --secure-file-priv="$home/tmp" --server-id="$3" --port="$(port_of "$1")" --bind-address=127.0.0.1)
-}
-
 # start_server <name> <master|slave> <id> <option>...; waits until it answers.
 start_server() {
-    local name=$1 role=$2 id=$3 arguments
+    local name=$1 role=$2 id=$3
     shift 3
-    need_stopped "$name"
     need_settings
-    need_seed
+    need_accounts
     choose_port "$name"
-    if [ ! -d "$work/$name/data" ]; then
-        mkdir -p "$work/$name/tmp"
-        cp -a "$work/seed" "$work/$name/data"
-    fi
-    server_arguments "$name" "$role" "$id"
-    "${arguments[@]}" "$@" >>"$work/$name.log" 2>&1 </dev/null &
-    echo $! >"$work/$name.pid"
+    harness server "$name" "$work/settings/$role" "$(port_of "$name")" "$id" "$@"
     await "$name" "$(server_at "$name")" >/dev/null
 }
 

@@ -11,9 +11,9 @@ compare_catch_up() {
     for ((pair = 1; pair <= pairs; pair++)); do
         progress "$name: pair $pair of $pairs"
         miss slave1 "$(node_socket master)" $count "$(node_socket slave2)"
-        catch_up ddbnode $count "$(node_socket master)" "$(node_socket slave1)" start_slave1
+        catch_up ddbnode $count "$(node_socket master)" "$(node_socket slave1)" slave1
         miss replica1 "$(server_socket native)" $count "$(server_socket replica2)"
-        catch_up against $count "$(server_socket native)" "$(server_socket replica1)" start_replica1
+        catch_up against $count "$(server_socket native)" "$(server_socket replica1)" replica1
     done
 }
 
@@ -30,14 +30,13 @@ miss() {
     settle "$2" "$4"
 }
 
-# catch_up <side> <transactions> <master's socket> <slave's socket> <what starts it>
+# catch_up <side> <transactions> <master's socket> <slave's socket> <slave's name>
 catch_up() {
-    local side=$1 count=$2 position start
+    local side=$1 count=$2 position
     position=$(ask_socket "$3" 'SELECT @@gtid_binlog_pos')
-    start=${EPOCHREALTIME/./}
-    $5
+    "start_$5"
     load await "socket:$4" --sql 'SELECT @@gtid_slave_pos' --answer "$position" --seconds 600
-    note value catch-up "$side" $pair "$(calculate "$count * 1000000 / ($(figure at_us) - $start)")"
+    note value catch-up "$side" $pair "$(calculate "$count * 1000000 / ($(figure at_us) - $(started_at "$5"))")"
     # Where it was done before its database was first asked, there is no rate to tell.
     ! grep -q per_s <<<"$line" || note value catch-up-rate "$side" $pair "$(figure per_s)"
 }

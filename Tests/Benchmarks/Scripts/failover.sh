@@ -85,10 +85,9 @@ compare_failover() {
         kill -9 "$(pid_of "$old")" "$(node_database_pid "$old")"
         ask_node "$other" 'INSERT INTO sbtest.visible SELECT COALESCE(MAX(seq), 0) + 1 FROM sbtest.visible' >/dev/null
         note value failover ddbnode $pair "$(calculate "(${EPOCHREALTIME/./} - $start) / 1000000")"
-        wait "$(pid_of "$old")" 2>/dev/null || true
-        rm -f "$work/$old.pid"
-        start=${EPOCHREALTIME/./}
+        stop "$old"
         start_moved "$old"
+        start=$(started_at "$old")
         await_role "$old" slave
         note value rejoin ddbnode $pair "$(calculate "(${EPOCHREALTIME/./} - $start) / 1000000")"
     done

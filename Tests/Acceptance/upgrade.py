@@ -11,13 +11,13 @@ import re
 import shutil
 import signal
 import subprocess
-import sys
 import tempfile
 import threading
 import urllib.request
 from pathlib import Path
 
-from cluster import ROOT, CheckError, Cluster, Node, cluster, require, wait
+from Harness.checks import CheckError, exit_on_failure, require, wait
+from Harness.cluster import ROOT, Cluster, Node, cluster
 
 # Oldest first. The last one must run in one cluster with this build.
 RELEASES = ["92cd3bd", "0543cd3"]
@@ -214,24 +214,20 @@ def record(commit: str) -> None:
             shutil.copy(slave.data / name, target / "data")
 
 
-def main() -> int:
+@exit_on_failure("upgrade")
+def main() -> None:
     parser = argparse.ArgumentParser(prog="scripts/upgrade.sh", description=__doc__)
     parser.add_argument("--record", metavar="COMMIT", help="write the golden files of that commit instead")
     arguments = parser.parse_args()
     new = os.environ["DDBNODE"]
-    try:
-        if arguments.record:
-            record(arguments.record)
-            return 0
-        roll_forward(RELEASES[-1], new)
-        for commit in reversed(RELEASES):
-            stop_all(commit, new)
-        meet_early_release(RELEASES[0], new)
-    except CheckError as error:
-        print(f"upgrade: {error}", file=sys.stderr)
-        return 1
-    return 0
+    if arguments.record:
+        record(arguments.record)
+        return
+    roll_forward(RELEASES[-1], new)
+    for commit in reversed(RELEASES):
+        stop_all(commit, new)
+    meet_early_release(RELEASES[0], new)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()

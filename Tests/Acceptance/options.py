@@ -14,7 +14,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from cluster import CheckError, cluster, require, wait
+from Harness.checks import CheckError, require, wait
+from Harness.cluster import cluster
 
 Option = tuple[str, str]
 # The configuration takes up to 200 options.

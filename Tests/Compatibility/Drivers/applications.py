@@ -173,7 +173,7 @@ class Applications:
 
     def written_in_a_change(self, address):
         """The posts that were taken from when the master is killed until another leads."""
-        self.servers.nodes[self.master][0].kill()
+        self.servers.nodes[self.master].stop(signal.SIGKILL)
         written, refused = write_posts(address, 20)
         wait("a new master", self.servers.leader)
         print(f"  WordPress: {len(refused)} of 20 posts were refused while the master changed {refused[:1]}", file=sys.stderr)

@@ -9,6 +9,7 @@ import subprocess
 import sys
 import time
 
+from Harness.checks import exit_on_failure
 from servers import Servers, client
 
 HERE = pathlib.Path(__file__).parent
@@ -130,7 +131,7 @@ def differences(straight, through, folder):
 
 def known_differences():
     """File, text in the statement, reason. scripts/suite.sh runs the same files by a program of its own."""
-    lines = (HERE.parent / "suite" / "known-differences.txt").read_text().splitlines()
+    lines = (HERE.parent / "ServerSuite" / "known-differences.txt").read_text().splitlines()
     own = (HERE / "known-differences.txt").read_text().splitlines()
     lines += [line.removeprefix("mysqltest\t").replace("\t", " | ") for line in own if line.startswith("mysqltest\t")]
     return [[field.strip() for field in line.split("|", 2)] for line in lines if line and not line.startswith("#")]
@@ -187,6 +188,7 @@ class Run:
         return ("different" if unknown else f"known: {why}" if why else "equal"), unknown
 
 
+@exit_on_failure("compatibility")
 def main():
     parser = argparse.ArgumentParser()
     parser.add_argument("--ddbnode", required=True)

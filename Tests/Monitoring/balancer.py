@@ -33,7 +33,7 @@ def run(cluster, options):
         wait("sysbench goes on", lambda: all(any(rates(name)[count + 1:]) for name, count in before.items()))
 
     routed()
-    common = ["--threads=2", "--time=3600", "--report-interval=1", "--range-selects=off", "--db-ps-mode=disable", ROOT / "scripts/monitoring/reconnecting.lua", "run"]
+    common = ["--threads=2", "--time=3600", "--report-interval=1", "--range-selects=off", "--db-ps-mode=disable", ROOT / "Tests/Monitoring/reconnecting.lua", "run"]
     loads = {name: cluster.start(name, sysbench("127.0.0.1", port, *common), env={**os.environ, "WORKLOAD": name})
              for name, port in (("oltp_read_write", writes), ("oltp_point_select", reads))}
     working()

@@ -22,8 +22,7 @@ listen server
     bind 127.0.0.1:$(port_of proxy)
     server one 127.0.0.1:$(port_of behind)
 CONFIG
-    haproxy -db -f "$work/proxy.cfg" >"$work/proxy.log" 2>&1 </dev/null &
-    echo $! >"$work/proxy.pid"
+    harness spawn proxy haproxy -db -f "$work/proxy.cfg"
     await proxy "$(server_at proxy)" >/dev/null
     prepare "$(server_socket behind)"
     touch "$work/front.ready"

@@ -1,4 +1,4 @@
-"""Clusters on loopback whose nodes each have their own binary and configuration."""
+"""Nodes and clusters. Each node has its own binary and configuration."""
 
 from __future__ import annotations
 
@@ -9,63 +9,46 @@ import signal
 import socket
 import subprocess
 import tempfile
-import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from .checks import CheckError, require, wait
+from .network import LOOPBACK, Host, free_port
+from .processes import Child, spawn, stop
+
 ROOT = Path(__file__).resolve().parents[2]
-# A node also uses its port plus 100 and plus 200. The range is below those of the other tests.
+# The default ports, below those of the other tests. By default a node also uses its port plus 100 and plus 200.
 PORTS = iter([port for _ in range(50) for port in range(3400 + os.getpid() % 8 * 300, 3500 + os.getpid() % 8 * 300)])
 
 
-class CheckError(Exception):
-    """A check failed, or a node refused a request."""
-
-
-def require(condition: object, message: str) -> None:
-    if not condition:
-        raise CheckError(message)
-
-
-def wait(what: str, condition: Callable[[], object], seconds: float = 90) -> None:
-    """Waits for the condition. A refused request or a refused connection counts as false."""
-    deadline, last = time.monotonic() + seconds, ""
-    while True:
-        try:
-            if condition():
-                return
-        except (CheckError, OSError) as error:
-            last = f" ({error})"
-        require(time.monotonic() < deadline, f"not within {seconds} s: {what}{last}")
-        time.sleep(0.1)
-
-
-def free_port() -> int:
-    for port in PORTS:
-        with contextlib.suppress(OSError):
-            for offset in (0, 100, 200):
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", port + offset))
-            return port
-    raise CheckError("no port is free")
+def node_command(binary: str, *flags: object, namespace: str | None = None) -> list[object]:
+    return [*(["ip", "netns", "exec", namespace] if namespace else []), binary, *flags, "--no-console"]
 
 
 class Node:
-    def __init__(self, home: Path, number: int, binary: str, master: Node | None, settings: dict[str, Any]) -> None:
-        self.number, self.binary, self.port = number, binary, free_port()
+    def __init__(self, home: Path, number: int, binary: str, master: Node | None, settings: dict[str, Any], host: Host = LOOPBACK,
+                 port: int | None = None, mysql_port: int | None = None, environment: dict[str, str] | None = None) -> None:
+        self.number, self.binary, self.environment = number, binary, environment
+        self.host, self.namespace = host
+        self.port: int = port or free_port(PORTS, (0, 100, 200))
+        self.mysql_port = mysql_port or self.port + 100
+        self.address: str = f"{host.address}:{self.port}"
         self.data, self.log = home / f"node{number}", home / f"node{number}.log"
-        role = {"role": "slave", "master": f"127.0.0.1:{master.port}"} if master else {"role": "master"}
-        self.settings: dict[str, Any] = {**role, "id": number, "listen": f"127.0.0.1:{self.port}", "data": str(self.data), **settings}
-        self.process: subprocess.Popen[bytes] | None = None
+        role = {"role": "slave", "master": master.address} if master else {"role": "master"}
+        mysql = {"mysql": {"listen": f"{host.address}:{mysql_port}"}} if mysql_port else {}
+        self.settings: dict[str, Any] = {**role, "id": number, "listen": self.address, "data": str(self.data), **mysql, **settings}
+        self.process: Child | None = None
 
-    def start(self) -> Node:
+    def configure(self) -> list[object]:
+        """Writes the configuration file and returns the command line."""
         file = self.data.with_suffix(".json")
         file.write_text(json.dumps(self.settings))
         file.chmod(0o600)
-        with self.log.open("ab") as log:
-            command = [self.binary, "--config", str(file), "--no-console"]
-            self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        return node_command(self.binary, "--config", file, namespace=self.namespace)
+
+    def start(self) -> Node:
+        self.process = spawn(self.log, self.configure(), env=self.environment)
         return self
 
     @property
@@ -73,14 +56,12 @@ class Node:
         return self.process is not None and self.process.poll() is None
 
     def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
-        if self.process is not None and self.is_running:
-            self.process.send_signal(how)
-            self.process.wait(120)
+        require(self.process is None or stop([self.process], how), f"node {self.number} did not stop in time and was killed")
 
     def run(self, *requests: str) -> list[list[str]]:
         """Sends the requests on one connection of the text protocol, and returns the rows of the last reply."""
         rows: list[list[str]] = []
-        with socket.create_connection(("127.0.0.1", self.port), timeout=60) as connection, connection.makefile(errors="replace") as replies:
+        with socket.create_connection((self.host, self.port), 60) as connection, connection.makefile(errors="replace") as replies:
             for request in requests:
                 connection.sendall(request.encode() + b"\n")
                 rows, line = [], replies.readline()
@@ -91,7 +72,7 @@ class Node:
         return rows
 
     def run_by_driver(self, sql: str) -> str:
-        command = ["mariadb", "--no-defaults", "--skip-ssl", "-h127.0.0.1", f"-P{self.port + 100}", "-uapp", "-Ne", sql]
+        command = ["mariadb", "--no-defaults", "--skip-ssl", f"-h{self.host}", f"-P{self.mysql_port}", "-uapp", "-Ne", sql]
         result = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
         require(result.returncode == 0, f"node {self.number}: {sql[:80]}: {result.stderr.strip()}")
         return result.stdout.strip()
@@ -114,7 +95,7 @@ class Cluster:
         self.nodes: list[Node] = []
 
     def add(self, binary: str, by_snapshot: bool = False) -> Node:
-        """Starts another node. The first one founds the cluster."""
+        """Starts another node. The first one bootstraps the cluster."""
         settings = {**self.settings, **({"replication": {"snapshotAfterTransactions": 0}} if by_snapshot else {})}
         node = Node(self.home, len(self.nodes) + 1, binary, self.master() if self.nodes else None, settings)
         self.nodes.append(node)
@@ -143,7 +124,7 @@ class Cluster:
         wait("all is well", check)
 
     def verify(self, binary: str) -> None:
-        command = [binary, "verify", f"127.0.0.1:{self.master().port}"]
+        command = [binary, "verify", self.master().address]
         result = subprocess.run(command, capture_output=True, text=True, timeout=300, check=False)
         require(result.returncode == 0, f"verify: {(result.stdout + result.stderr).strip()[-400:]}")
 

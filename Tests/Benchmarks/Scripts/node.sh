@@ -15,12 +15,9 @@ compare_start() {
 }
 
 time_start() {
-    local start
-    choose_port "$1"
-    start=${EPOCHREALTIME/./}
     start_node "$1" --role master
     load await "$(node_at "$1")" --poll-ms 5
-    calculate "($(figure at_us) - $start) / 1000000"
+    calculate "($(figure at_us) - $(started_at "$1")) / 1000000"
 }
 
 # Idle clients that have asked one question each; a server gets fewer, since each is a thread there.
