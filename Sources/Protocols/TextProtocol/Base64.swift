@@ -1,5 +1,5 @@
 extension [UInt8] {
-    /// With padding, on one line. Source: RFC 4648, section 4.
+    /// Appends the bytes as padded Base64, without line breaks. Source: RFC 4648, section 4.
     mutating func append(base64 bytes: UnsafeRawBufferPointer) {
         var offset = 0
         while bytes.count - offset >= 3 {
@@ -17,7 +17,7 @@ extension [UInt8] {
         }
     }
 
-    /// The first `count` of the four digits of a group of 24 bits.
+    /// Appends the first `count` of the four Base64 digits of a 24-bit group.
     private mutating func appendDigits(_ group: UInt32, count: UInt32) {
         for index in 0..<count {
             let digit = UInt8(truncatingIfNeeded: group >> (18 - 6 * index)) & 0x3F

@@ -1,12 +1,11 @@
 import ClusterModel
 
-// Scans and small writers over raw bytes. The loops look at every byte of a block before they branch, so that the compiler can use
-// vector instructions.
+// Helpers that scan and append raw bytes. The loops examine a whole block before they branch, so that the compiler can vectorize them.
 
 extension UInt8 {
     /// A space or a tab.
     var isBlank: Bool { self == 0x20 || self == 0x09 }
-    /// A control character of ASCII, line ends among them.
+    /// An ASCII control character, including CR and LF.
     var isControl: Bool { self < 0x20 || self == 0x7F }
     var isDigit: Bool { 0x30 <= self && self <= 0x39 }
 
@@ -61,7 +60,7 @@ extension [UInt8] {
         }
     }
 
-    /// As `Position.description`.
+    /// Appends the same text as `Position.description`.
     mutating func append(_ position: Position) {
         guard let gtid = position.gtid else { return append(0x2D) }
         append(decimal: UInt64(gtid.domain))
@@ -71,7 +70,7 @@ extension [UInt8] {
         append(decimal: gtid.sequence)
     }
 
-    /// With each control character as a space: what is one line stays one line.
+    /// Appends the bytes with each control character replaced by a space, so that they stay on one line.
     mutating func append(oneLine bytes: some Sequence<UInt8>) {
         append(contentsOf: bytes.lazy.map { $0.isControl ? .space : $0 })
     }

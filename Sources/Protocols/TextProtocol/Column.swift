@@ -1,6 +1,6 @@
 /// A column of a result set.
 package struct Column: Equatable, Sendable {
-    /// As the database gives it: any bytes, UTF-8 as a rule.
+    /// The name as the database sent it: arbitrary bytes, usually UTF-8.
     package let name: ArraySlice<UInt8>
     package let type: ColumnType
 
@@ -11,11 +11,11 @@ package struct Column: Equatable, Sendable {
 
     package init(name: [UInt8], type: ColumnType) { self.init(slice: name[...], type: type) }
 
-    /// A column of text that the node itself makes up.
+    /// Creates a text column for a result set that the node generates itself.
     package init(_ name: String) { self.init(name: Array(name.utf8), type: .varchar) }
 }
 
-/// The type of a column; the raw value is its SQL name, as JSON replies tell it.
+/// The type of a column. The raw value is the SQL type name that JSON replies report.
 package enum ColumnType: String, CaseIterable, Sendable {
     case tinyint, smallint, mediumint, int, bigint, year
     case decimal, float, double
@@ -24,14 +24,14 @@ package enum ColumnType: String, CaseIterable, Sendable {
     case char, varchar, text, json
     case `enum`, set
     case binary, varbinary, blob, geometry
-    /// Of an expression that is always NULL.
+    /// The type of an expression that is always NULL.
     case null
 
-    /// How a value of the type is written in JSON.
+    /// The JSON encoding of a column's values.
     enum JSONForm {
-        /// The digits as the database prints them.
+        /// A JSON number with the digits that the database printed.
         case number
-        /// The bytes are a big-endian number.
+        /// A JSON number decoded from big-endian bytes.
         case bits
         case string
         case base64

@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// The JSON form of replies: one line each.
+/// Encodes replies in the JSON format, one per line.
 enum JSON {
     static func appendOK(_ fields: [ReplyField], to out: inout [UInt8]) {
         out.append(ascii: #"{"ok":{"#)
@@ -21,7 +21,7 @@ enum JSON {
         out.append(ascii: "}}\n")
     }
 
-    /// `,"warnings":…,"gtid":…}`
+    /// Appends `,"warnings":…,"gtid":…}`.
     static func appendEnd(of fields: StatementFields, to out: inout [UInt8]) {
         out.append(ascii: #","warnings":"#)
         out.append(decimal: fields.warnings)
@@ -33,7 +33,7 @@ enum JSON {
         out.append(ascii: "}")
     }
 
-    /// `"error":{…}`
+    /// Appends `"error":{…}`.
     static func append(_ error: ReplyError, to out: inout [UInt8]) {
         out.append(ascii: #""error":{"code":"#)
         switch error.code {
@@ -62,7 +62,7 @@ enum JSON {
         out.append(ascii: #"],"rows":["#)
     }
 
-    /// A value of a row; nil is NULL.
+    /// Appends one value of a row. Nil represents NULL.
     static func append(_ bytes: UnsafeRawBufferPointer?, as form: ColumnType.JSONForm, to out: inout [UInt8]) {
         guard let bytes else { return out.append(ascii: "null") }
         switch form {
@@ -76,7 +76,7 @@ enum JSON {
         }
     }
 
-    /// How many bytes of a value's beginning can be written before the rest is known.
+    /// Returns the number of leading bytes of a partial value that can be encoded before the rest arrives.
     static func wholeBytes(of bytes: UnsafeRawBufferPointer, as form: ColumnType.JSONForm) -> Int {
         switch form {
         case .number, .bits: 0
@@ -85,12 +85,12 @@ enum JSON {
         }
     }
 
-    /// A part of a value that is written in quotes, which the caller writes.
+    /// Appends a chunk of a quoted value. The caller writes the quotes.
     static func append(part bytes: UnsafeRawBufferPointer, as form: ColumnType.JSONForm, to out: inout [UInt8]) {
         if form == .base64 { out.append(base64: bytes) } else { JSONText.append(within: bytes, to: &out) }
     }
 
-    /// A BIT is at most 64 bits long.
+    /// A BIT value has at most 64 bits, so it fits in a `UInt64`.
     private static func append(bits bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         out.append(decimal: bytes.reduce(0) { $0 << 8 | UInt64($1) })
     }

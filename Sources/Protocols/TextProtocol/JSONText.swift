@@ -1,24 +1,24 @@
-/// JSON's strings and numbers, from bytes that may be neither. Source: RFC 8259.
+/// Encodes arbitrary bytes as valid JSON strings and numbers. Source: RFC 8259.
 package enum JSONText {
-    /// A string in its quotes. What is no UTF-8 becomes U+FFFD.
+    /// Appends a quoted string. Invalid UTF-8 is replaced by U+FFFD.
     package static func append(string bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         out.append(.quote)
         append(within: bytes, to: &out)
         out.append(.quote)
     }
 
-    /// What stands between a string's quotes.
+    /// Appends the escaped contents of a string, without the quotes.
     static func append(within bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         var special: UInt8 = 0
         for byte in bytes { special |= byte < 0x20 || byte == .quote || byte == .backslash || byte >= 0x80 ? 1 : 0 }
         if special == 0 { out.append(contentsOf: bytes) } else { appendEscaped(bytes, to: &out) }
     }
 
-    /// How many of the bytes are before a character at their end that may go on behind them.
+    /// Returns the length of `bytes`, excluding an incomplete UTF-8 sequence at the end.
     static func wholeCharacters(of bytes: UnsafeRawBufferPointer) -> Int {
         for back in 1...3 where back <= bytes.count {
             let byte = bytes[bytes.count - back]
-            // The bytes behind a character's first one.
+            // Skip continuation bytes.
             if byte & 0xC0 == 0x80 { continue }
             let length = byte >= 0xF0 ? 4 : byte >= 0xE0 ? 3 : byte >= 0xC0 ? 2 : 1
             return length > back ? bytes.count - back : bytes.count
@@ -45,7 +45,7 @@ package enum JSONText {
         }
     }
 
-    /// `byte` is ASCII.
+    /// `byte` must be ASCII.
     private static func appendEscaped(_ byte: UInt8, to out: inout [UInt8]) {
         switch byte {
         case .quote: out.append(ascii: #"\""#)
@@ -61,7 +61,7 @@ package enum JSONText {
         }
     }
 
-    /// The length of the character at `offset`, which is not ASCII; 0 when it is no UTF-8. Source: Unicode 16, table 3-7.
+    /// Returns the length of the multi-byte sequence at `offset`, or 0 if it is invalid UTF-8. Source: Unicode 16, table 3-7.
     private static func utf8Length(_ bytes: UnsafeRawBufferPointer, at offset: Int) -> Int {
         let second: ClosedRange<UInt8>
         let length: Int
@@ -79,14 +79,14 @@ package enum JSONText {
         return bytes[(offset + 2)..<(offset + length)].allSatisfy { 0x80...0xBF ~= $0 } ? length : 0
     }
 
-    /// A number with every digit it has, but for leading zeros, which JSON doesn't have; a string where it is no number of JSON.
+    /// Appends a number with all its digits except leading zeros, which JSON forbids. Anything that is not a number is appended as a string.
     static func append(number bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         guard let start = significantStart(ofNumber: bytes) else { return append(string: bytes, to: &out) }
         if bytes[0] == 0x2D { out.append(0x2D) }
         out.append(contentsOf: bytes[start...])
     }
 
-    /// Where the number begins behind its sign and leading zeros; nil when `bytes` are no number.
+    /// Returns the offset after the sign and leading zeros, or nil if `bytes` is not a number.
     private static func significantStart(ofNumber bytes: UnsafeRawBufferPointer) -> Int? {
         func digits(from offset: Int) -> Int {
             var end = offset

@@ -1,13 +1,13 @@
 package import ClusterModel
 
-/// What a statement without a result set, or the end of a result set, tells.
+/// The status fields of an `OK` reply to a statement, or of the end of a result set.
 package struct StatementFields: Equatable, Sendable {
-    /// Rows changed; of no meaning at the end of a result set, where the rows are counted.
+    /// The number of affected rows. Unused at the end of a result set, which reports a row count instead.
     package var affected: UInt64
-    /// The first AUTO_INCREMENT value the statement made; 0 for none.
+    /// The first AUTO_INCREMENT value that the statement generated, or 0 if it generated none.
     package var insertID: UInt64
     package var warnings: UInt64
-    /// Of a write its own position, of a read the one the answering node has applied; nil when unknown, and then left out.
+    /// For a write, its own position; for a read, the responding node's applied position. Nil if unknown, which omits the field.
     package var gtid: Position?
     /// Another result of the same request follows: a procedure's next result set, or the next of several statements.
     package var more: Bool
@@ -21,13 +21,13 @@ package struct StatementFields: Equatable, Sendable {
     }
 }
 
-/// The replies to the commands whose answer is a single line.
+/// Replies to the commands that return a single line.
 extension [ReplyField] {
     package static func pong(node: NodeID, role: String) -> [ReplyField] {
         [.word("pong"), .number("node", UInt64(node.rawValue)), .text("role", role)]
     }
 
-    /// `master` is where the master's clients connect; nil while none is known.
+    /// `master` is the master's client address, or nil if no master is known.
     package static func role(_ role: String, node: NodeID, epoch: Epoch, master: NodeAddress?) -> [ReplyField] {
         [
             .number("node", UInt64(node.rawValue)), .text("role", role), .number("epoch", epoch.rawValue),

@@ -1,16 +1,16 @@
-/// How a reply ended that was copied.
+/// The outcome of a relayed reply.
 package enum FramedReply: Equatable, Sendable {
     case succeeded
-    /// An error, or a result set that one ended.
+    /// An error, or a result set that ended with an error.
     case failed
-    /// None of the protocol's replies: the other side can't be trusted with more.
+    /// Not a valid reply. Further data from the sender cannot be trusted.
     case unintelligible
 }
 
-/// Finds the end of each JSON reply for someone who copies them byte for byte.
+/// Finds the end of each JSON reply for a caller that relays replies byte for byte.
 ///
-/// Keeps the first and the last bytes of the line under way and no more, whatever the size of a reply. What it looks for holds quotes, which within a JSON
-/// string would be escaped, so no value looks like it.
+/// Buffers only the first and last bytes of the current line, regardless of the reply's size. The patterns that it searches for contain
+/// quotes, which would be escaped inside a JSON string, so no value can match them.
 package struct ReplyFramer: Sendable {
     private static let headBytesMax = 16
     private static let tailBytesMax = 512
@@ -20,13 +20,13 @@ package struct ReplyFramer: Sendable {
 
     package init() {}
 
-    /// Reads on in the current reply. `count` bytes, from the first, belong to it; when `reply` is not nil it ends with them, and
-    /// the bytes after are of the next.
+    /// Scans more of the current reply. The first `count` bytes belong to it. If `reply` is not nil, the reply ends there and the remaining
+    /// bytes belong to the next one.
     package mutating func take(_ bytes: UnsafeRawBufferPointer) -> (count: Int, reply: FramedReply?) {
         var offset = 0
         while offset < bytes.count {
             let end = bytes.firstLineFeed(from: offset)
-            keep(bytes.slice(offset..<(end ?? bytes.count)))
+            recordHeadAndTail(bytes.slice(offset..<(end ?? bytes.count)))
             guard let end else { break }
             offset = end + 1
             let reply = lineEnded()
@@ -37,13 +37,13 @@ package struct ReplyFramer: Sendable {
         return (bytes.count, nil)
     }
 
-    private mutating func keep(_ bytes: UnsafeRawBufferPointer) {
+    private mutating func recordHeadAndTail(_ bytes: UnsafeRawBufferPointer) {
         head.append(contentsOf: bytes.prefix(Self.headBytesMax - head.count))
         tail.append(contentsOf: bytes.suffix(Self.tailBytesMax))
         if tail.count > Self.tailBytesMax { tail.removeFirst(tail.count - Self.tailBytesMax) }
     }
 
-    /// Nil: another result of the same request follows.
+    /// Classifies the completed line. Returns nil if another result of the same request follows.
     private func lineEnded() -> FramedReply? {
         if tail.suffix(Self.more.count).elementsEqual(Self.more) { return nil }
         if head.starts(withASCII: #"{"ok":{"#) { return .succeeded }

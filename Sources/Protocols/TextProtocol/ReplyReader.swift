@@ -1,17 +1,17 @@
-/// What a client reads from a node, in the `tsv` form; a result set is `columns`, any number of `row`, then `end` or `endError`.
+/// One line of a node's reply in the `tsv` format. A result set is `columns`, any number of `row`, then `end` or `endError`.
 package enum ReplyEvent: Equatable, Sendable {
     case ok(ReplyPairs)
     case error(ReplyFailure)
     case columns([[UInt8]])
-    /// A value a column; nil is NULL.
+    /// One value per column. Nil represents NULL.
     case row([[UInt8]?])
     case end(ReplyPairs)
-    /// The result set ended in the middle, by an error.
+    /// An error ended the result set early.
     case endError(ReplyFailure)
 }
 
 extension ReplyEvent {
-    /// It ends the answer to a request: a procedure's results, or those of several statements, are one answer of several parts.
+    /// Whether this event completes the response to a request. A procedure call or a multi-statement request has several results.
     package var endsAnswer: Bool {
         switch self {
         case .ok(let pairs), .end(let pairs): pairs["more"] != "1"
@@ -21,7 +21,7 @@ extension ReplyEvent {
     }
 }
 
-/// The `key=value` parts of a reply, in their order; a word without a value has an empty one.
+/// The `key=value` pairs of a reply, in order. A bare key has an empty value.
 package struct ReplyPairs: Equatable, Sendable {
     package struct Pair: Equatable, Sendable {
         package let key: String
@@ -40,15 +40,15 @@ package struct ReplyPairs: Equatable, Sendable {
     package subscript(key: String) -> String? { all.first { $0.key == key }?.value }
 }
 
-/// An `ERR`, as a client reads it.
+/// An `ERR` reply, as parsed by a client.
 package struct ReplyFailure: Equatable, Sendable {
-    /// MariaDB's number, or the node's word.
+    /// MariaDB's error number, or the node's symbolic error code.
     package let code: String
     /// The SQLSTATE.
     package let state: String
     package let message: [UInt8]
 
-    /// Reads what follows `ERR `.
+    /// Parses the text after `ERR `.
     init(_ text: ArraySlice<UInt8>) {
         let code = text.prefix { $0 != .space }
         let rest = text[code.endIndex...].dropFirst()
@@ -59,17 +59,17 @@ package struct ReplyFailure: Equatable, Sendable {
     }
 }
 
-/// Why a node's replies can't be read on; the connection is of no use any more.
+/// An error in the reply stream that makes the connection unusable.
 package enum ReplyReadError: Error, Equatable {
     /// A line is longer than `lineBytesMax`.
     case lineTooLong
-    /// A reply that begins with none of the protocol's words: its first bytes. The other side may not be a node.
+    /// The reply starts with no known keyword, so the server may not be a node. Carries the reply's first bytes.
     case unintelligible([UInt8])
 }
 
-/// Turns a node's replies, in the `tsv` form, into events, however the bytes are cut.
+/// Incrementally parses a node's `tsv` replies into events. The input may be split at any byte.
 package struct ReplyReader: Sendable {
-    /// The longest line in bytes: a row is one line.
+    /// The maximum line length in bytes. Each row is one line.
     package let lineBytesMax: Int
 
     private var buffer: [UInt8] = []
@@ -79,7 +79,7 @@ package struct ReplyReader: Sendable {
 
     package init(lineBytesMax: Int) { self.lineBytesMax = lineBytesMax }
 
-    /// True between replies: at the end of input nothing is missing.
+    /// True between replies, where the input can end without truncating one.
     package var isAtBoundary: Bool { head == buffer.count && !isInRows }
 
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
@@ -91,7 +91,7 @@ package struct ReplyReader: Sendable {
         buffer.append(contentsOf: bytes)
     }
 
-    /// The next event; nil when more bytes are needed.
+    /// Returns the next event, or nil if more bytes are needed.
     package mutating func next() throws(ReplyReadError) -> ReplyEvent? {
         guard let end = buffer.withUnsafeBytes({ $0.firstLineFeed(from: searched) }) else {
             searched = buffer.count

@@ -1,12 +1,12 @@
 package import ClusterModel
 
-/// Writes replies to a connection's output, in the form the connection asked for.
+/// Writes replies to a connection's output buffer, in the format that the client selected.
 package struct ReplyWriter: Sendable {
     package var format: ReplyFormat
 
     package init(format: ReplyFormat = .tsv) { self.format = format }
 
-    /// A statement without a result set is done.
+    /// Writes the `OK` reply to a statement that has no result set.
     package func ok(_ fields: StatementFields, into out: inout [UInt8]) {
         switch format {
         case .tsv:
@@ -25,7 +25,7 @@ package struct ReplyWriter: Sendable {
         }
     }
 
-    /// A command is done. With no fields it is a bare `OK`.
+    /// Writes the `OK` reply to a command. Without fields, the reply is a bare `OK`.
     package func ok(_ fields: [ReplyField], into out: inout [UInt8]) {
         switch format {
         case .tsv: TSV.appendOK(fields, to: &out)
@@ -43,7 +43,7 @@ package struct ReplyWriter: Sendable {
         }
     }
 
-    /// Ends a result set, after a whole row or none, because of an error.
+    /// Ends a result set with an error. Call only at a row boundary.
     package func rowsFailed(_ error: ReplyError, into out: inout [UInt8]) {
         switch format {
         case .tsv:
@@ -56,12 +56,12 @@ package struct ReplyWriter: Sendable {
         }
     }
 
-    /// Begins a result set: writes its head. The rows and the end are written with what is returned, before any other reply.
+    /// Writes the header of a result set. Use the returned writer to finish the result set before writing any other reply.
     package func rows(_ columns: [Column], into out: inout [UInt8]) -> RowsWriter {
         RowsWriter(format: format, columns: columns, into: &out)
     }
 
-    /// A whole result set that the node itself makes up; nil is NULL.
+    /// Writes a complete result set that the node generates itself. Nil represents NULL.
     package func table(_ columns: [String], _ rows: [[String?]], gtid: Position? = nil, into out: inout [UInt8]) {
         var writer = self.rows(columns.map { Column($0) }, into: &out)
         for row in rows {
@@ -78,7 +78,7 @@ package struct ReplyWriter: Sendable {
         writer.end(warnings: 0, gtid: gtid, into: &out)
     }
 
-    /// The reply to `.help`.
+    /// Writes the reply to `.help`.
     package func help(into out: inout [UInt8]) {
         table(["command", "what"], CommandHelp.all.map { [$0.usage, $0.what] }, into: &out)
     }

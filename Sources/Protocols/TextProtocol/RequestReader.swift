@@ -1,27 +1,26 @@
-/// Turns a client's bytes into requests, however they are cut.
+/// Incrementally parses a client's bytes into requests. The input may be split at any byte.
 ///
-/// Takes time linear in the bytes, and holds none while no request is under way. It keeps no more of a request than `lineBytesMax`
-/// and what the last `append` brought.
+/// Runs in linear time and holds no buffer between requests. Buffers at most `lineBytesMax` bytes of a request, plus the bytes of the last `append`.
 package struct RequestReader: Sendable {
-    /// The longest request in bytes, without its line end; longer ones are skipped, not kept.
+    /// The maximum request length in bytes, excluding the line ending. Longer requests are skipped without being buffered.
     package var lineBytesMax: Int
 
     private var buffer: [UInt8] = []
-    /// The first byte of `buffer` that is not read yet.
+    /// The offset of the first unread byte in `buffer`.
     private var head = 0
-    /// Up to here there is no line feed after `head`, so that no byte is searched twice.
+    /// There is no line feed between `head` and this offset. Avoids searching a byte twice.
     private var searched = 0
     private var state = State.line
 
     private enum State: Sendable {
         case line
-        /// The rest of a line that is too long. The buffer is empty.
+        /// Discarding the rest of an oversized line. The buffer is empty.
         case skippingLine
-        /// So many bytes, then a line end, are a statement; or, `skipped`, only the line end is still to come.
+        /// Expecting a statement of `bytes` bytes, then a line ending. If `skipped` is true, only the line ending remains.
         case body(bytes: Int, skipped: Bool)
-        /// The rest of a body that is too long. The buffer is empty.
+        /// Discarding the rest of an oversized body. The buffer is empty.
         case skippingBody(bytes: UInt64)
-        /// After `.link`: bytes are only kept for `takeRest`.
+        /// After `.link`: bytes are buffered for `takeRest` and not parsed.
         case handedOver
         /// After a fatal error or the end of input.
         case closed
@@ -29,13 +28,13 @@ package struct RequestReader: Sendable {
 
     package init(lineBytesMax: Int) { self.lineBytesMax = lineBytesMax }
 
-    /// Bytes that came and are no part of a request given out yet.
+    /// The number of buffered bytes that have not been returned in a request yet.
     package var unreadBytes: Int { buffer.count - head }
 
-    /// What came so far ends with a request.
+    /// Whether the input so far ends at a request boundary.
     package var isBetweenRequests: Bool { if case .line = state { unreadBytes == 0 } else { false } }
 
-    /// Adds what came from the client. Call `next` until it gives nil before adding more, so that the buffer stays small.
+    /// Adds bytes received from the client. Call `next` until it returns nil before adding more, so that the buffer stays small.
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
         switch state {
         case .line, .body, .handedOver: store(bytes)
@@ -51,7 +50,7 @@ package struct RequestReader: Sendable {
         }
     }
 
-    /// The next whole request; nil when more bytes are needed.
+    /// Returns the next complete request, or nil if more bytes are needed.
     package mutating func next() -> Request? {
         while true {
             switch state {
@@ -73,7 +72,7 @@ package struct RequestReader: Sendable {
         }
     }
 
-    /// After `next` gave nil: drops the request that is not whole yet, and skips the rest of it as it comes; false where there is none.
+    /// Discards the incomplete request and skips its remainder as it arrives. Returns false if there is none. Call after `next` returns nil.
     package mutating func dropUnfinished() -> Bool {
         switch state {
         case .line where unreadBytes > 0:
@@ -89,21 +88,21 @@ package struct RequestReader: Sendable {
         return true
     }
 
-    /// At the end of input, after `next` gave nil: a last line without its line end is a request too. Nothing comes after it.
+    /// Ends the input and returns a final request that lacks its line ending, if there is one. Call after `next` returns nil.
     package mutating func ended() -> Request? {
         defer { close() }
         if case .line = state, let request = readLine(to: buffer.count, next: buffer.count) { return request }
         guard case .body(let bytes, skipped: false) = state else { return nil }
-        // A lone carriage return is the half of a line end.
+        // A trailing carriage return is the first half of a CRLF.
         if unreadBytes == bytes || (unreadBytes == bytes + 1 && buffer.last == .carriageReturn) {
-            return .sql(take(head..<head + bytes, next: buffer.count))
+            return .sql(consume(head..<head + bytes, next: buffer.count))
         }
         return .malformed(code: .badRequest, message: "the input ended after \(unreadBytes) of the \(bytes) bytes of .sql; it was not run")
     }
 
-    /// After `.link`: the bytes that came behind its line, and the reader holds them no longer.
+    /// Removes and returns the bytes that followed the `.link` line.
     package mutating func takeRest() -> [UInt8] {
-        take(head..<buffer.count, next: buffer.count)
+        consume(head..<buffer.count, next: buffer.count)
     }
 }
 
@@ -115,7 +114,7 @@ extension RequestReader {
         return found
     }
 
-    /// Reads the line `head..<end`; nil when it asks for nothing (yet).
+    /// Parses the line `head..<end`. Returns nil for a blank line, or for a `.sql` header whose body is still to be read.
     private mutating func readLine(to end: Int, next: Int) -> Request? {
         var end = end
         if end > head, buffer[end - 1] == .carriageReturn { end -= 1 }
@@ -130,16 +129,16 @@ extension RequestReader {
         guard first == .dot, buffer[head] == .dot else {
             if Self.isHTTP(buffer[head..<end]) {
                 close()
-                return .fatal(code: .badRequest, message: "this is no web server; the connection is closed")
+                return .fatal(code: .badRequest, message: "this port does not serve HTTP; closing the connection")
             }
-            return .sql(take(head..<end, next: next))
+            return .sql(consume(head..<end, next: next))
         }
         let line = DotLine(buffer[head..<end])
         advance(to: next)
         return perform(line)
     }
 
-    /// `POST /path HTTP/1.1`: any web page can have a browser send that to a port of its user's machine, and SQL in the lines behind it.
+    /// Detects a line like `POST /path HTTP/1.1`. Any web page can make a browser send one to a local port, with SQL in the following lines.
     private static func isHTTP(_ line: ArraySlice<UInt8>) -> Bool {
         guard line.suffix(9).starts(with: httpVersion), let blank = line.firstIndex(of: 0x20) else { return false }
         return line[(blank + 1)...].first == 0x2F
@@ -166,9 +165,9 @@ extension RequestReader {
         }
     }
 
-    /// Without a line feed in sight: nothing yet, or the error of a line that is too long already.
+    /// Handles a line that has no line feed yet. Returns an error if it is already too long, and nil otherwise.
     private mutating func cutLongLine() -> Request? {
-        // One byte more may be the carriage return of a line end.
+        // One extra byte may be the carriage return of a CRLF.
         let isLong = unreadBytes > lineBytesMax + 1 || (unreadBytes == lineBytesMax + 1 && buffer.last != .carriageReturn)
         guard isLong else {
             compact()
@@ -189,7 +188,7 @@ extension RequestReader {
 extension RequestReader {
     private enum Body {
         case incomplete
-        /// The end of a body that was answered already.
+        /// The end of a skipped body, whose error was already returned.
         case skipped
         case request(Request)
     }
@@ -204,10 +203,10 @@ extension RequestReader {
         guard buffer[end] == .lineFeed else {
             close()
             return .request(
-                .fatal(code: .badRequest, message: "no line break follows the bytes of .sql, so their number is wrong; the connection is closed"))
+                .fatal(code: .badRequest, message: "no line break follows the .sql body, so its byte count is wrong; closing the connection"))
         }
         state = .line
-        guard skipped else { return .request(.sql(take(head..<head + bytes, next: end + 1))) }
+        guard skipped else { return .request(.sql(consume(head..<head + bytes, next: end + 1))) }
         advance(to: end + 1)
         return .skipped
     }
@@ -229,8 +228,8 @@ extension RequestReader {
         searched = next
     }
 
-    /// The bytes of `range`, without a copy where they are all there is.
-    private mutating func take(_ range: Range<Int>, next: Int) -> [UInt8] {
+    /// Consumes and returns the bytes in `range`. Avoids a copy if the buffer contains nothing else.
+    private mutating func consume(_ range: Range<Int>, next: Int) -> [UInt8] {
         guard range.lowerBound == 0, next == buffer.count else {
             defer { advance(to: next) }
             return Array(buffer[range])
@@ -242,7 +241,7 @@ extension RequestReader {
         return taken
     }
 
-    /// Gives back what is read, once that is at least as much as what it costs to move the rest.
+    /// Frees the consumed bytes once they are at least as many as the unread ones, which amortizes the cost of the copy.
     private mutating func compact() {
         guard head > 0, head >= unreadBytes else { return }
         buffer = Array(buffer[head...])

@@ -1,17 +1,17 @@
 package import ClusterModel
 
-/// Writes one result set: for each row `beginRow`, a `field` for each column, `endRow`; then `end` or `failed`, once.
+/// Writes one result set. For each row, call `beginRow`, `field` for each column, and `endRow`. Then call `end` or `failed` once.
 ///
-/// Nothing is kept but the columns' types, so a result of any size can be streamed.
+/// Stores only the column types, so a result of any size can be streamed.
 package struct RowsWriter: Sendable {
-    /// Rows written so far.
+    /// The number of rows written so far.
     package private(set) var rows: UInt64 = 0
 
     private let format: ReplyFormat
     private let forms: [ColumnType.JSONForm]
     private var field = 0
-    /// Of a value that comes in parts, in JSON: what can't be written without its next part.
-    private var kept: [UInt8] = []
+    /// The trailing bytes of a chunked JSON value that cannot be encoded until the next chunk arrives.
+    private var pending: [UInt8] = []
 
     init(format: ReplyFormat, columns: [Column], into out: inout [UInt8]) {
         self.format = format
@@ -27,7 +27,7 @@ package struct RowsWriter: Sendable {
         if format == .json { out.append(ascii: rows == 0 ? "[" : ",[") }
     }
 
-    /// The next column's value as MariaDB's text protocol gives it; nil is NULL.
+    /// Writes the next column's value, given in MariaDB's text protocol format. Nil represents NULL.
     package mutating func field(_ bytes: UnsafeRawBufferPointer?, into out: inout [UInt8]) {
         precondition(field < forms.count, "a row has a field for each column")
         switch format {
@@ -43,7 +43,7 @@ package struct RowsWriter: Sendable {
 
     // MARK: Large values
 
-    /// The next column's value comes in parts.
+    /// Starts a value that is written in chunks with `part` and finished with `endField`.
     package mutating func beginField(into out: inout [UInt8]) {
         precondition(field < forms.count, "a row has a field for each column")
         switch format {
@@ -56,18 +56,18 @@ package struct RowsWriter: Sendable {
 
     package mutating func part(_ bytes: UnsafeRawBufferPointer, into out: inout [UInt8]) {
         guard format == .json else { return TSV.append(bytes, to: &out) }
-        kept.append(contentsOf: bytes)
-        let whole = kept.withUnsafeBytes { JSON.wholeBytes(of: $0, as: forms[field]) }
-        kept.withUnsafeBytes { JSON.append(part: $0.slice(0..<whole), as: forms[field], to: &out) }
-        kept.removeFirst(whole)
+        pending.append(contentsOf: bytes)
+        let whole = pending.withUnsafeBytes { JSON.wholeBytes(of: $0, as: forms[field]) }
+        pending.withUnsafeBytes { JSON.append(part: $0.slice(0..<whole), as: forms[field], to: &out) }
+        pending.removeFirst(whole)
     }
 
     package mutating func endField(into out: inout [UInt8]) {
         if format == .json {
             let form = forms[field]
-            kept.withUnsafeBytes { form.isQuoted ? JSON.append(part: $0, as: form, to: &out) : JSON.append($0, as: form, to: &out) }
+            pending.withUnsafeBytes { form.isQuoted ? JSON.append(part: $0, as: form, to: &out) : JSON.append($0, as: form, to: &out) }
             if form.isQuoted { out.append(.quote) }
-            kept = []
+            pending = []
         }
         field += 1
     }
@@ -96,6 +96,6 @@ package struct RowsWriter: Sendable {
         }
     }
 
-    /// The rows end here because of an error; the last row is whole.
+    /// Ends the result set with an error. The last row must be complete.
     package func failed(_ error: ReplyError, into out: inout [UInt8]) { ReplyWriter(format: format).rowsFailed(error, into: &out) }
 }

@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// The text form of replies: words, and rows with tabs between the columns.
+/// Encodes replies in the `tsv` format: space-separated status lines and tab-separated rows.
 package enum TSV {
     static func appendOK(_ fields: [ReplyField], to out: inout [UInt8]) {
         out.append(ascii: "OK")
@@ -21,7 +21,7 @@ package enum TSV {
         out.append(.lineFeed)
     }
 
-    /// ` warnings=… gtid=…` and the line's end.
+    /// Appends ` warnings=… gtid=…` and the line ending.
     static func appendEnd(of fields: StatementFields, to out: inout [UInt8]) {
         out.append(ascii: " warnings=")
         out.append(decimal: fields.warnings)
@@ -55,7 +55,7 @@ package enum TSV {
         out.append(.lineFeed)
     }
 
-    /// A value of a row, escaped; nil is NULL.
+    /// Appends one escaped value of a row. Nil represents NULL.
     package static func append(_ bytes: UnsafeRawBufferPointer?, to out: inout [UInt8]) {
         guard let bytes else { return out.append(ascii: "\\N") }
         var special: UInt8 = 0
@@ -85,13 +85,13 @@ package enum TSV {
         out.append(contentsOf: bytes[clean...])
     }
 
-    /// A value never holds a blank or a control character, and is never empty.
+    /// Appends a value of a status line. Spaces and control characters become `_`, and an empty value becomes `-`.
     private static func append(value: String, to out: inout [UInt8]) {
         guard !value.isEmpty else { return out.append(ascii: "-") }
         out.append(contentsOf: value.utf8.lazy.map { $0 == .space || $0.isControl ? 0x5F : $0 })
     }
 
-    /// The bytes that `text`, a value of a row, stands for; nil for NULL. A backslash before anything else is left out, as MariaDB reads it.
+    /// Unescapes one value of a row. Returns nil for NULL. As in MariaDB, the backslash of an unknown escape is dropped.
     static func unescaped(_ text: ArraySlice<UInt8>) -> [UInt8]? {
         guard text.contains(.backslash) else { return Array(text) }
         if text.elementsEqual([.backslash, 0x4E]) { return nil }
