@@ -1,8 +1,8 @@
-/// A place in a database's binlog: behind an event of one of its files.
+/// Binlog coordinates: a file name and the offset just after an event in that file.
 package struct BinlogPlace: Equatable, Sendable {
-    /// The file's name, without its folder.
+    /// The file name, without its directory.
     package let file: [UInt8]
-    /// In bytes from the file's beginning.
+    /// The byte offset from the start of the file.
     package let offset: UInt64
 
     package init(file: [UInt8], offset: UInt64) {

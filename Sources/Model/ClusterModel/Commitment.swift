@@ -1,7 +1,7 @@
-/// How much of what a slave has received it may apply and show.
+/// The limit up to which a slave may apply received transactions and make them visible.
 package enum Commitment: Equatable, Sendable {
-    /// All of it: the master's commits wait for nobody.
+    /// No limit, because the master commits without waiting for acknowledgements.
     case all
-    /// What enough nodes hold.
+    /// Up to the position that a quorum of nodes has stored.
     case upTo(Position)
 }

@@ -1,4 +1,4 @@
-/// The count of changes of master: grows by one with each; a log entry of a higher epoch beats any of a lower one.
+/// A counter that increases by one with each change of master. A log entry of a higher epoch supersedes any entry of a lower one.
 package struct Epoch: RawRepresentable, Hashable, Sendable, Comparable, CustomStringConvertible {
     package let rawValue: UInt64
 

@@ -1,4 +1,4 @@
-/// A global transaction id, `domain-server-sequence`: the name of one transaction on every node that holds it.
+/// A global transaction ID, `domain-server-sequence`, which identifies a transaction on every node.
 ///
 /// Source: https://mariadb.com/kb/en/gtid/
 package struct GTID: Hashable, Sendable, CustomStringConvertible {
@@ -13,14 +13,14 @@ package struct GTID: Hashable, Sendable, CustomStringConvertible {
         self.sequence = sequence
     }
 
-    /// Nil when `text` is not three decimal numbers joined by hyphens, each within its range.
+    /// Returns nil unless `text` is three decimal numbers joined by hyphens, each within its range.
     package init?(_ text: some StringProtocol) {
         var text = String(text)
         guard let gtid = text.withUTF8({ GTID(ascii: UnsafeRawBufferPointer($0)) }) else { return nil }
         self = gtid
     }
 
-    /// The same from bytes of ASCII, without a string: every commit's reply is read so.
+    /// Parses ASCII bytes without allocating a string, because this runs for every commit's reply.
     package init?(ascii bytes: UnsafeRawBufferPointer) {
         var numbers: (UInt64, UInt64, UInt64) = (0, 0, 0)
         var part = 0

@@ -1,7 +1,7 @@
-/// Where a node listens: a host name or address, and a port.
+/// A node's network address: a host name or IP address, and a port.
 package struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
     package let host: String
-    /// 0 asks the system for a free port, where that is allowed.
+    /// Port 0, if permitted, lets the operating system choose a free port.
     package let port: UInt16
 
     package init(host: String, port: UInt16) {
@@ -9,7 +9,7 @@ package struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
         self.port = port
     }
 
-    /// Reads `host:port` or `[v6]:port`; nil when the host is empty or the port no number up to 65535.
+    /// Parses `host:port` or `[v6]:port`. Returns nil if the host is empty or the port is not a number up to 65535.
     package init?(_ text: some StringProtocol) {
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]) else { return nil }
         var host = text[..<colon]
@@ -22,7 +22,6 @@ package struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
         self.init(host: String(host), port: port)
     }
 
-    /// True for the addresses that only this machine reaches.
     package var isLoopback: Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") }
 
     package var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }

@@ -1,14 +1,14 @@
-/// The number of a node within its cluster; it stands in every GTID the node writes, see `WriterID`.
+/// The ID of a node within its cluster. Every GTID that the node writes contains it; see `WriterID`.
 ///
-/// 1 to 254; 255 stands for a node that has none yet.
+/// IDs range from 1 to 254. The value 255 denotes a node that has no ID yet.
 package struct NodeID: RawRepresentable, Hashable, Sendable, Comparable, CustomStringConvertible {
     package let rawValue: UInt32
 
-    /// The highest a node can have.
+    /// The highest ID that can be assigned to a node.
     package static let max = NodeID(254)
     package static let unnamed = NodeID(255)
 
-    /// Nil for what is no node's number.
+    /// Returns nil if the value is outside 1...255.
     package init?(rawValue: UInt32) {
         guard (1...255).contains(rawValue) else { return nil }
         self.rawValue = rawValue
@@ -16,7 +16,7 @@ package struct NodeID: RawRepresentable, Hashable, Sendable, Comparable, CustomS
 
     private init(_ rawValue: UInt32) { self.rawValue = rawValue }
 
-    /// Nil when `text` is no decimal number of that range.
+    /// Returns nil unless `text` is a decimal number in 1...255.
     package init?(_ text: some StringProtocol) {
         guard let value = UInt32(text) else { return nil }
         self.init(rawValue: value)

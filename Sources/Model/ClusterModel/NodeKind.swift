@@ -1,9 +1,9 @@
-/// What a node is started as, and shown as. How it treats statements is its `Role`: a witness runs none.
+/// The role that a node is started with and reports. Unlike `Role`, which governs statements, it includes witnesses, which run none.
 package enum NodeKind: String, Sendable, CaseIterable {
-    /// Takes writes, until another node does.
+    /// Accepts writes until another node becomes master.
     case master
-    /// Follows the master, until it is one.
+    /// Replicates from the master, and can be promoted.
     case slave
-    /// Votes, and holds no data.
+    /// Votes in elections but stores no data.
     case witness
 }

@@ -1,14 +1,14 @@
-/// Where a program on some machine finds a node.
+/// The endpoint at which a client connects to a node.
 package enum NodePlace: Hashable, Sendable, CustomStringConvertible {
-    /// From anywhere: the node may ask who one is.
+    /// A TCP address. The node may require authentication.
     case address(NodeAddress)
-    /// On the node's own machine, by its data folder: whoever may open the socket there is the node's user, or root, and is asked for no account.
+    /// The data directory of a local node. Only the node's user and root can open the socket in it, so no login is required.
     case folder(String)
 
-    /// The socket in the data folder.
+    /// The name of the Unix socket in the data directory.
     package static let socketName = "node.sock"
 
-    /// Reads `host:port`, or a folder's path, which has a slash in it; nil for anything else.
+    /// Parses `host:port`, or a directory path, which must contain a slash. Returns nil for anything else.
     package init?(_ text: String) {
         if text.contains("/") {
             self = .folder(text)

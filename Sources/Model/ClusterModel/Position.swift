@@ -1,17 +1,17 @@
-/// How far a node is in the cluster's one history: the last GTID of domain 0 it holds, or nothing yet.
+/// A position in the cluster's transaction history: the last GTID of domain 0, or nil before the first transaction.
 ///
-/// The cluster writes one domain, and its sequence grows with every transaction whoever writes it, so positions compare by sequence.
+/// The cluster uses one domain, whose sequence number increases regardless of which node writes, so positions compare by sequence number.
 package struct Position: Hashable, Sendable, Comparable, CustomStringConvertible {
     package let gtid: GTID?
 
     package init(_ gtid: GTID?) { self.gtid = gtid }
 
-    /// Before the first transaction.
+    /// The position before the first transaction.
     package static let start = Position(nil)
 
-    /// Reads a `gtid_slave_pos` or `gtid_binlog_pos`: a comma-separated list, of which the entry of domain 0 counts.
+    /// Parses a `gtid_slave_pos` or `gtid_binlog_pos` value: a comma-separated list, of which only the entry for domain 0 is used.
     ///
-    /// The empty list is `start`. Nil when an entry is not a GTID.
+    /// An empty list yields `start`. Returns nil if an entry is not a GTID.
     package init?(list text: some StringProtocol) {
         var found: GTID?
         for part in text.split(separator: ",") {
@@ -23,12 +23,12 @@ package struct Position: Hashable, Sendable, Comparable, CustomStringConvertible
 
     package var sequence: UInt64 { gtid?.sequence ?? 0 }
 
-    /// Whether this transaction is the very next one.
+    /// Whether `gtid` immediately follows this position.
     ///
-    /// A database that takes no numbers from its sessions gives out consecutive ones, whatever fails, is killed or rolled back.
+    /// Unless sessions set sequence numbers, the database assigns them consecutively, even across failures, kills and rollbacks.
     package func isFollowed(by gtid: GTID) -> Bool { gtid.sequence > 0 && gtid.sequence - 1 == sequence }
 
-    /// The GTID, or `-` before the first transaction: a protocol value is never empty.
+    /// The GTID, or `-` before the first transaction, because a protocol value cannot be empty.
     package var description: String { gtid?.description ?? "-" }
 
     package static func < (a: Position, b: Position) -> Bool { a.sequence < b.sequence }

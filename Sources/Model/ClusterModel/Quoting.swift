@@ -1,11 +1,11 @@
-/// Quotes texts that may hold anything.
+/// Quotes arbitrary strings and identifiers.
 ///
-/// By scalars, as a server reads them. `String`'s own methods go by characters, and a quote beside a combining mark is part of another character.
+/// Works on Unicode scalars, as the server does. `String`'s methods work on grapheme clusters and would miss a quote next to a combining mark.
 package enum Quoting {
-    /// An identifier, between backquotes.
+    /// Quotes an identifier with backticks.
     package static func name(_ name: String) -> String { enclosed(name, in: "`", escape: "`") }
 
-    /// A string with backslash escapes: for SQL that does not run under NO_BACKSLASH_ESCAPES, and for option files.
+    /// Quotes a string with backslash escapes, for option files and for SQL that does not run under NO_BACKSLASH_ESCAPES.
     package static func text(_ text: String, in quote: Unicode.Scalar = "'") -> String { enclosed(text, in: quote, escape: "\\") }
 
     private static func enclosed(_ text: String, in quote: Unicode.Scalar, escape: Unicode.Scalar) -> String {

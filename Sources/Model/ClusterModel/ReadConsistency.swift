@@ -1,9 +1,9 @@
-/// What a connection's reads promise.
+/// The consistency level of a connection's reads.
 package enum ReadConsistency: String, CaseIterable, Sendable {
-    /// Whatever is applied on the node.
+    /// Reads see whatever the node has applied.
     case local
-    /// At least what the connection itself wrote and read.
+    /// Reads see at least everything that this connection has written or read.
     case session
-    /// Everything that anybody was told is written before the read came.
+    /// Reads see every write that was acknowledged to any client before the read arrived.
     case linearizable
 }

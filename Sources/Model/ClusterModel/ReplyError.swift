@@ -1,7 +1,7 @@
-/// An error as a client is told it.
+/// An error that is returned to a client.
 package struct ReplyError: Error, Equatable, Sendable {
     package enum Code: Equatable, Sendable {
-        /// MariaDB's own.
+        /// A MariaDB error number.
         case database(UInt16)
         case node(ProtocolErrorCode)
     }
@@ -9,19 +9,19 @@ package struct ReplyError: Error, Equatable, Sendable {
     package let code: Code
     /// The SQLSTATE: five characters.
     package let state: String
-    /// Any bytes, UTF-8 as a rule; control characters are written as spaces.
+    /// Arbitrary bytes, usually UTF-8. Control characters are sent as spaces.
     package let message: [UInt8]
-    /// The transaction that the statement belongs to is over for sure, and left nothing; the session goes on.
+    /// Whether the statement's transaction is known to have been rolled back completely. The session remains usable.
     package var isRolledBack = false
 
-    /// MariaDB's own error.
+    /// Creates an error that originated in MariaDB.
     package init(number: UInt16, state: String, message: [UInt8]) {
         self.code = .database(number)
         self.state = state
         self.message = message
     }
 
-    /// An error of the node: what was refused or failed, why, and what to do next.
+    /// Creates an error that originated in the node. The message says what failed, why, and what to do next.
     package init(_ code: ProtocolErrorCode, _ message: String) {
         self.code = .node(code)
         self.state = code.state
@@ -34,7 +34,7 @@ package struct ReplyError: Error, Equatable, Sendable {
         self.message = message
     }
 
-    /// The same error, and in parentheses what it is about.
+    /// Returns the same error with context appended to its message in parentheses.
     package func adding(_ words: String) -> ReplyError {
         var error = ReplyError(code: code, state: state, message: message + Array(" (\(words))".utf8))
         error.isRolledBack = isRolledBack
@@ -43,7 +43,7 @@ package struct ReplyError: Error, Equatable, Sendable {
 
     package var text: String { String(decoding: message, as: UTF8.self) }
 
-    /// Code and message.
+    /// The error formatted as `code: message`.
     package var words: String {
         switch code {
         case .database(let number): "\(number): \(text)"

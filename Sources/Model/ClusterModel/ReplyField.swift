@@ -1,6 +1,6 @@
-/// A part of the `OK` that answers a command.
+/// A field of the `OK` reply to a command.
 package enum ReplyField: Equatable, Sendable {
-    /// A word without a value.
+    /// A key without a value.
     case word(String)
     case text(String, String)
     case number(String, UInt64)

@@ -1,7 +1,7 @@
-/// What a node is in its cluster right now.
+/// A node's current replication role.
 package enum Role: String, Sendable, CaseIterable {
-    /// Takes writes and ships its binlog to the slaves.
+    /// Accepts writes and streams its binlog to the slaves.
     case master
-    /// Applies the master's binlog, answers reads, forwards writes.
+    /// Applies the master's binlog, serves reads and forwards writes.
     case slave
 }

@@ -1,29 +1,29 @@
-/// What MariaDB says went wrong, before a node repeats it in its log, its record or `health`: it quotes statements, with their passwords, and rows.
+/// Redacts MariaDB's error messages for the log, the audit log and `health`. They can quote row data and statements that contain passwords.
 package enum ServerMessage {
-    /// Behind these comes what clients wrote. Source: MariaDB's English messages, and its report of a crash.
-    private static let openings = [
+    /// Client data follows these markers. Source: MariaDB's English error messages and its crash report.
+    private static let valueMarkers = [
         "Query: ", "Query (0x", "Statement: ", "entry '", "value: '", "record '", "near '", "query '", "value '", "for value ", "value of '",
         "range in '",
     ].map { Array($0.utf8) }
-    /// MariaDB's client has it before and behind a statement that failed.
+    /// The line that MariaDB's client prints before and after a failed statement.
     private static let fence = "--------------"
 
-    /// Up to the first statement or value. Where that ends can't be known: quotes in it are not escaped.
+    /// Truncates the message at the first statement or value. The value's end cannot be found, because quotes inside it are not escaped.
     package static func withoutValues(_ message: String) -> String {
         let bytes = Array(message.utf8)
-        guard let end = openings.compactMap({ bytes.firstRange(of: $0)?.upperBound }).min() else { return message }
+        guard let end = valueMarkers.compactMap({ bytes.firstRange(of: $0)?.upperBound }).min() else { return message }
         return String(decoding: bytes[..<end], as: UTF8.self) + "…"
     }
 
-    /// The same for a log, in which a message goes on until a line begins with a date or with `ERROR`.
-    /// - Parameter isWhole: else the first lines may be the rest of a statement.
+    /// Redacts log lines. A message continues until a line starts with a date or with `ERROR`.
+    /// - Parameter isWhole: Pass false if the first lines may be the remainder of a statement.
     package static func withoutValues(_ lines: [String], isWhole: Bool = true) -> [String] {
         var isWithin = !isWhole
         return lines.compactMap { line in
             if isWithin, !beginsMessage(line) { return nil }
-            let told = withoutValues(line)
-            isWithin = told != line || line == fence
-            return told
+            let redacted = withoutValues(line)
+            isWithin = redacted != line || line == fence
+            return redacted
         }
     }
 

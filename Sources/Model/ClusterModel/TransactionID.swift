@@ -1,17 +1,17 @@
-/// A client's own name for a transaction: the same transaction sent again has the same one.
+/// A client-chosen idempotency key for a transaction. A retry of the transaction uses the same ID.
 package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
     package static let bytesMax = 64
 
-    /// 1 to 64 characters of A-Z a-z 0-9 . _ : -
+    /// 1 to 64 characters from the set A-Z a-z 0-9 . _ : -
     package let description: String
 
-    /// Nil where the text is no id.
+    /// Returns nil if the text is not a valid ID.
     package init?(_ text: String) {
         guard (1...Self.bytesMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.allows) else { return nil }
         description = text
     }
 
-    /// One that nobody else has.
+    /// Generates a unique random ID.
     package static func new(prefix: StaticString) -> TransactionID {
         let random = [UInt64.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)].map { String($0, radix: 36) }
         return TransactionID(unchecked: "\(prefix)-\(random[0])-\(random[1])")

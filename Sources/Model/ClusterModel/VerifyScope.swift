@@ -1,4 +1,4 @@
-/// What `.verify` compares: everything, a database, or a table.
+/// The scope of `.verify`: all databases, one database, or one table.
 package struct VerifyScope: Equatable, Sendable {
     package let database: String?
     package let table: String?
@@ -10,7 +10,7 @@ package struct VerifyScope: Equatable, Sendable {
         table = nil
     }
 
-    /// Reads `database` or `database.table`, each as it is or between backquotes, a backquote in it doubled; nil for anything else.
+    /// Parses `database` or `database.table`. A name may be quoted with backticks, with embedded ones doubled. Returns nil for anything else.
     package init?(_ text: String) {
         var rest = text.unicodeScalars[...]
         guard let database = Self.name(&rest) else { return nil }

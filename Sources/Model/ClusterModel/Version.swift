@@ -1,4 +1,4 @@
-/// The version of this program, as `--version` and the status tables show it.
+/// The program version, as shown by `--version` and the status tables.
 package enum DDBVersion {
     /// Major, minor and patch, as in semantic versioning.
     package static let text = "0.2.0"

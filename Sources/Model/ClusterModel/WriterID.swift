@@ -1,22 +1,22 @@
-/// Which node wrote a transaction in which epoch: the `server_id` of a master's database, and so the middle of its GTIDs.
+/// The node and epoch that wrote a transaction, encoded as the master's `server_id`, which is the middle part of its GTIDs.
 ///
-/// `(epoch - 1) * 256 + node`: in the first epoch it is the node's own number. A GTID thereby names epoch and place of a transaction, as term and index
-/// do in Raft, and two masters never give out the same.
+/// The encoding is `(epoch - 1) * 256 + node`, which equals the node ID in the first epoch. A GTID therefore identifies a transaction's
+/// epoch and position, like term and index in Raft, and two masters never assign the same GTID.
 package struct WriterID: Hashable, Sendable {
     package let epoch: Epoch
     package let node: NodeID
 
-    /// Epochs beyond have no number: 2^24 - 2.
+    /// The highest epoch that a `server_id` can encode.
     package static let epochMax = Epoch(rawValue: (1 << 24) - 2)
 
-    /// Nil for an epoch or a node that no `server_id` can name.
+    /// Returns nil if the epoch or node cannot be encoded in a `server_id`.
     package init?(epoch: Epoch, node: NodeID) {
         guard (1...Self.epochMax.rawValue).contains(epoch.rawValue), node <= NodeID.max else { return nil }
         self.epoch = epoch
         self.node = node
     }
 
-    /// Nil for a number that no master writes under.
+    /// Returns nil for a `server_id` that no master uses.
     package init?(server: UInt32) {
         guard let node = NodeID(rawValue: server & 0xff) else { return nil }
         self.init(epoch: Epoch(rawValue: UInt64(server >> 8) + 1), node: node)
@@ -24,17 +24,17 @@ package struct WriterID: Hashable, Sendable {
 
     package var server: UInt32 { UInt32(epoch.rawValue - 1) << 8 | node.rawValue }
 
-    /// The lowest number of a database that is no master's; what such a one wrote is no part of the cluster's log.
+    /// The lowest `server_id` reserved for databases that are not the master. Their own writes are not part of the cluster's log.
     package static let idleFirst: UInt32 = 0xffff_ff00
 
-    /// Under which a slave's database runs, which writes nothing of its own: no master's, so that it applies whatever any master wrote, itself included.
+    /// The `server_id` of a slave's database. No master uses it, so the slave applies every master's transactions, even its own earlier ones.
     package static func idle(_ node: NodeID) -> UInt32 { idleFirst | (node.rawValue & 0xff) }
 }
 
 extension GTID {
-    /// Nil where no master of a cluster wrote it.
+    /// The master that wrote the transaction, or nil if no cluster master wrote it.
     package var writer: WriterID? { WriterID(server: server) }
 
-    /// The epoch it was written in; the first where no master of a cluster wrote it.
+    /// The epoch in which the transaction was written, or the first epoch if no cluster master wrote it.
     package var epoch: Epoch { writer?.epoch ?? .first }
 }
