@@ -2,12 +2,12 @@ import CSystem
 import Glibc
 package import SystemIO
 
-/// A connected stream socket on the loop: buffered writes with back-pressure, reads that can be paused.
+/// A connected stream socket on an event loop, with buffered writes, back-pressure and pausable reads.
 ///
-/// Writes gather until the turn ends and leave in one system call. What a peer does not read waits here without limit,
-/// so a handler stops producing while `isFull` and goes on at `drained()`.
+/// Writes are batched until the end of the loop iteration and sent with one system call. The output buffer is unbounded, so a handler must
+/// stop producing while `isFull` is true and resume in `drained()`.
 package final class Channel: Watcher, TurnEndWork {
-    /// Reads of one event, so that one busy peer does not starve the others.
+    /// The maximum number of reads per readiness event, so that one busy peer does not starve the others.
     private static let readsPerEvent = 4
     private static let lingerMs = 10_000
     private static let peerCheckMs = 1000
@@ -18,28 +18,28 @@ package final class Channel: Watcher, TurnEndWork {
     private var handler: (any ChannelHandler)?
     private var interest: Readiness = []
     private var outbound: [UInt8] = []
-    /// What stands between this channel and its socket, and what waits for that.
+    /// The TLS layer between this channel and its socket, if any. `pendingPlaintext` holds the plaintext that it has yet to encrypt.
     package private(set) var transport: (any Transport)?
-    private var unsealed: [UInt8] = []
-    /// Asked for a transport when the other side begins with one; nil: it has shown that, or none is offered.
+    private var pendingPlaintext: [UInt8] = []
+    /// Creates a transport if the peer opens with a TLS record. Nil after the first bytes have arrived, or if TLS is not offered.
     package var offer: (() -> (any Transport)?)?
-    /// The other side began the transport: anybody may, so the work of agreeing is not done on the loop.
-    private var isAnswering = false
-    /// That work is under way, and nothing is read meanwhile.
-    private var isAgreeing = false
+    /// Whether the peer initiated TLS. Any client can do that, so the handshake then runs off the loop.
+    private var isTLSServer = false
+    /// Whether a handshake step is running off the loop. Reading is suspended meanwhile.
+    private var isHandshakeRunning = false
     private var sent = 0
-    /// Bytes that the system took, and bytes that were written, since the start; kept after the end.
+    /// The total number of bytes that the kernel has accepted. Remains valid after the channel closes.
     package private(set) var sentTotal: UInt64 = 0
     package var writtenTotal: UInt64 { sentTotal + UInt64(outboundBytes) }
-    private var flushAsked = false
+    private var isFlushScheduled = false
     private var wasFull = false
     private var readingPaused = false
-    private var inputOver = false
+    private var hasInputEnded = false
     private var closesWhenSent = false
 
-    /// Above this `isFull`; `drained()` comes at half of it. In bytes.
+    /// The high-water mark in bytes. `isFull` is true above it, and `drained()` is called at half of it.
     package var highWater: Int = 1 << 20
-    /// Shared with other channels: while it is spent this one is full with `smallBytes`.
+    /// An output budget shared with other channels. While it is exhausted, this channel is full above `smallBytes`.
     package var budget: OutputBudget? {
         didSet {
             oldValue?.count(-counted)
@@ -48,12 +48,12 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
     private static let smallBytes = 16 << 10
-    /// Bytes of this channel that the budget knows of.
+    /// The number of bytes currently charged to the budget.
     private var counted = 0
-    /// Since when the peer has taken nothing of what waits for it, by the loop's clock; nil: nothing waits.
+    /// The time on the loop's clock since which the peer has accepted no pending output. Nil if no output is pending.
     package private(set) var stuckSinceMs: Int?
 
-    /// Takes the descriptor over: a connected, non-blocking stream socket.
+    /// Takes ownership of the descriptor, which must be a connected, non-blocking stream socket.
     package init(_ loop: EventLoop, _ descriptor: Int32) {
         self.loop = loop
         self.descriptor = descriptor
@@ -64,44 +64,44 @@ package final class Channel: Watcher, TurnEndWork {
         (transport, outbound) = (connection.transport, connection.unsent)
     }
 
-    private static let agreementMs = 5000
-    /// Told before the handler where it ends `.insecure`.
+    private static let handshakeTimeoutMs = 5000
+    /// Called before the handler is notified, if the channel ends with `.insecure`.
     package var whenInsecure: (() -> Void)?
 
-    /// Everything goes by that transport from now on, of which this side begins.
+    /// Starts TLS as the initiating side. All further traffic goes through `transport`.
     package func secure(by transport: any Transport) {
         self.transport = transport
-        limitAgreement()
+        startHandshakeTimeout()
         do throws(TransportError) { try transport.begin(into: &outbound) } catch { return end(.insecure(error)) }
-        askFlush()
+        scheduleFlush()
     }
 
-    /// The same, of which the other side begins.
-    /// - Parameter bytes: what came behind its wish for it, and is to be read by that transport alone: anybody could have put it there.
+    /// Starts TLS as the accepting side.
+    /// - Parameter bytes: The input that followed the peer's TLS request. It may have been injected, so only the transport may read it.
     package func awaitSecurity(by transport: any Transport, _ bytes: [UInt8]) {
-        (self.transport, isAnswering) = (transport, true)
-        limitAgreement()
-        if !bytes.isEmpty { agree(transport, bytes) }
+        (self.transport, isTLSServer) = (transport, true)
+        startHandshakeTimeout()
+        if !bytes.isEmpty { runHandshakeStep(transport, bytes) }
     }
 
-    private func agree(_ own: any Transport, _ bytes: [UInt8]) {
+    private func runHandshakeStep(_ own: any Transport, _ bytes: [UInt8]) {
         let step = HandshakeStep(own, bytes)
-        (transport, isAgreeing) = (step, true)
-        want(.readable, false)
+        (transport, isHandshakeRunning) = (step, true)
+        setInterest(.readable, false)
         step.run(beside: loop) { [self] outcome in
             guard isOpen else { return }
-            (transport, isAgreeing) = (outcome.transport, false)
-            want(.readable, !readingPaused)
+            (transport, isHandshakeRunning) = (outcome.transport, false)
+            setInterest(.readable, !readingPaused)
             outbound += outcome.answer
             if let error = outcome.error { return refuse(error) }
             outcome.bytes.withUnsafeBytes { opened($0, isLast: outcome.isLast) }
         }
     }
 
-    private func limitAgreement() {
-        // Strong: a weak reference would slow down every use of the channel.
-        loop.after(milliseconds: Self.agreementMs) { [self] in
-            if !(transport?.isReady ?? true) { fail(TransportError("the other side does not answer by TLS")) }
+    private func startHandshakeTimeout() {
+        // Captures `self` strongly, because a weak reference would slow down every use of the channel.
+        loop.after(milliseconds: Self.handshakeTimeoutMs) { [self] in
+            if !(transport?.isReady ?? true) { fail(TransportError("the TLS handshake timed out")) }
         }
     }
 
@@ -109,14 +109,14 @@ package final class Channel: Watcher, TurnEndWork {
         precondition(descriptor < 0, "a channel is closed before it is released")
     }
 
-    /// Begins to read, and to report to `handler`.
+    /// Starts reading and delivering events to `handler`.
     package func start(_ handler: any ChannelHandler) throws(SystemError) {
         precondition(watch == nil, "a channel starts once")
         self.handler = handler
         interest = readingPaused ? [] : [.readable]
         do {
             watch = try loop.watch(descriptor, for: interest, self)
-            if !outbound.isEmpty { askFlush() }
+            if !outbound.isEmpty { scheduleFlush() }
         } catch {
             Glibc.close(descriptor)
             descriptor = -1
@@ -125,30 +125,31 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
 
-    /// Gives the channel to another handler, which hears everything from now on.
+    /// Replaces the handler. The new handler receives all further events.
     package func handOver(to handler: any ChannelHandler) { self.handler = handler }
 
-    /// Lets go of the descriptor, which is the caller's from now on, for another loop; nil: it is closed. What was not sent is dropped, and nobody hears of it.
+    /// Detaches the connection so that the caller can move it to another loop. Returns nil if the channel is closed. Unsent data is
+    /// dropped, and the handler is not notified.
     package func giveAway() -> Connection? {
         guard isOpen, let watch else { return nil }
         loop.unwatch(watch, descriptor)
-        // Without its own words the other side could read nothing that follows.
+        // Keep pending TLS records: without them, the peer could not decrypt later ones.
         let given = Connection(descriptor, transport, unsent: transport == nil ? [] : Array(outbound[sent...]))
-        (descriptor, transport, self.watch, handler, outbound, unsealed, sent, budget) = (-1, nil, nil, nil, [], [], 0, nil)
+        (descriptor, transport, self.watch, handler, outbound, pendingPlaintext, sent, budget) = (-1, nil, nil, nil, [], [], 0, nil)
         return given
     }
 
     package var isOpen: Bool { descriptor >= 0 }
-    /// What is written is sent: neither closed nor about to be.
+    /// Whether the channel accepts writes: it is neither closed nor closing.
     package var takesMore: Bool { isOpen && !closesWhenSent }
 
-    /// The other end is on this machine, and came by no network.
+    /// Whether the connection uses a Unix socket.
     package var isLocal: Bool { PeerHost.isLocal(descriptor) }
 
-    /// Bytes that wait to be sent.
-    package var outboundBytes: Int { outbound.count - sent + unsealed.count }
+    /// The number of bytes waiting to be sent.
+    package var outboundBytes: Int { outbound.count - sent + pendingPlaintext.count }
 
-    /// Who is told so hears by `drained()` when it is over.
+    /// Whether the producer should pause. After this returns true, the handler's `drained()` is called once the buffer has drained.
     package var isFull: Bool {
         let isFull = outboundBytes > highWater || outboundBytes > Self.smallBytes && budget?.isSpent ?? false
         if isFull { wasFull = true }
@@ -164,28 +165,28 @@ package final class Channel: Watcher, TurnEndWork {
 
     // MARK: Sending
 
-    /// Lets `fill` append to what is to be sent.
+    /// Calls `fill` to append directly to the output buffer.
     package func write(_ fill: (inout [UInt8]) -> Void) {
         guard takesMore else { return }
-        if transport == nil { fill(&outbound) } else { fill(&unsealed) }
+        if transport == nil { fill(&outbound) } else { fill(&pendingPlaintext) }
         count()
-        askFlush()
+        scheduleFlush()
     }
 
     package func write(_ bytes: [UInt8]) { write { $0.append(contentsOf: bytes) } }
 
     package func write(_ bytes: UnsafeRawBufferPointer) { write { $0.append(contentsOf: bytes) } }
 
-    private func askFlush() {
-        // Not left to the turn's end: a handler that fills while it is not full would never see it drain.
+    private func scheduleFlush() {
+        // Flush now and not at the end of the iteration. Otherwise a handler that writes until the channel is full would never see it drain.
         if isFull, !interest.contains(.writable) { flush() }
-        guard isOpen, !flushAsked, !interest.contains(.writable) else { return }
-        flushAsked = true
+        guard isOpen, !isFlushScheduled, !interest.contains(.writable) else { return }
+        isFlushScheduled = true
         loop.atTurnEnd(self)
     }
 
     package func turnEnded() {
-        flushAsked = false
+        isFlushScheduled = false
         if isOpen, !interest.contains(.writable) { flush() }
     }
 
@@ -206,27 +207,27 @@ package final class Channel: Watcher, TurnEndWork {
         count()
         if outbound.isEmpty { stuckSinceMs = nil } else if stuckSinceMs == nil || sentTotal > before { stuckSinceMs = EventLoop.nowMs() }
         if outboundBytes == 0, closesWhenSent { return end(.closedHere) }
-        want(.writable, !outbound.isEmpty)
+        setInterest(.writable, !outbound.isEmpty)
         if wasFull, outboundBytes <= highWater / 2 {
             wasFull = false
             handler?.drained()
         }
     }
 
-    /// False: the channel has ended by it.
+    /// Encrypts the pending plaintext. Returns false if that failed and closed the channel.
     private func seal() -> Bool {
-        guard let transport, transport.isReady, !unsealed.isEmpty else { return true }
-        do throws(TransportError) { try transport.seal(unsealed, into: &outbound) } catch {
+        guard let transport, transport.isReady, !pendingPlaintext.isEmpty else { return true }
+        do throws(TransportError) { try transport.seal(pendingPlaintext, into: &outbound) } catch {
             end(.insecure(error))
             return false
         }
-        unsealed.removeAll(keepingCapacity: unsealed.capacity <= 16 << 10)
+        pendingPlaintext.removeAll(keepingCapacity: pendingPlaintext.capacity <= 16 << 10)
         return true
     }
 
     private func releaseSent() {
         if sent == outbound.count {
-            // A buffer that grew for one large reply is given back.
+            // Free a buffer that grew for one large reply.
             outbound.removeAll(keepingCapacity: outbound.capacity <= 16 << 10)
             sent = 0
         } else if sent > 1 << 20, sent > outbound.count / 2 {
@@ -239,17 +240,17 @@ package final class Channel: Watcher, TurnEndWork {
 
     package func pauseReading() {
         readingPaused = true
-        want(.readable, false)
+        setInterest(.readable, false)
     }
 
     package func resumeReading() {
         readingPaused = false
-        if reads { want(.readable, true) }
+        if reads { setInterest(.readable, true) }
     }
 
-    private var reads: Bool { !readingPaused && !inputOver && !isAgreeing }
+    private var reads: Bool { !readingPaused && !hasInputEnded && !isHandshakeRunning }
 
-    private func want(_ what: Readiness, _ on: Bool) {
+    private func setInterest(_ what: Readiness, _ on: Bool) {
         let new = on ? interest.union(what) : interest.subtracting(what)
         guard new != interest, isOpen else { return }
         interest = new
@@ -259,7 +260,7 @@ package final class Channel: Watcher, TurnEndWork {
     package func became(_ ready: Readiness) {
         if ready.contains(.readable) || (ready.contains(.hangUp) && reads) { readAvailable() }
         if isOpen, ready.contains(.writable) { flush() }
-        // Reported for as long as the descriptor is watched, so it must end here or burn the loop.
+        // epoll reports these conditions as long as the descriptor is watched, so the channel must close here or the loop would spin.
         if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !reads || ready.contains(.error) { end(socketEnd()) }
     }
 
@@ -268,10 +269,10 @@ package final class Channel: Watcher, TurnEndWork {
             guard isOpen, reads else { return }
             let count = read(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count)
             if count > 0 {
-                take(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
+                processInput(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
                 if count < loop.readBuffer.count { return }
             } else if count == 0 {
-                // By TLS the end is said. Who only cuts the connection off may have left half a request.
+                // TLS signals the end of input explicitly. A bare EOF may have truncated a request.
                 if let transport, transport.isReady { return end(.hungUp) }
                 endInput()
             } else if errno == EAGAIN {
@@ -284,13 +285,13 @@ package final class Channel: Watcher, TurnEndWork {
 
     private static let firstByteOfTLS: UInt8 = 0x16
 
-    private func take(_ bytes: UnsafeRawBufferPointer) {
+    private func processInput(_ bytes: UnsafeRawBufferPointer) {
         if let offer {
             self.offer = nil
             if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = offer() { return awaitSecurity(by: offered, Array(bytes)) }
         }
         guard let transport else { return handler?.received(bytes) ?? () }
-        if isAnswering, !transport.isReady { return agree(transport, Array(bytes)) }
+        if isTLSServer, !transport.isReady { return runHandshakeStep(transport, Array(bytes)) }
         do throws(TransportError) {
             let found = try transport.open(bytes, into: loop.openedBuffer, answering: &outbound)
             opened(UnsafeRawBufferPointer(rebasing: loop.openedBuffer[..<found.count]), isLast: found.isLast)
@@ -300,21 +301,21 @@ package final class Channel: Watcher, TurnEndWork {
     }
 
     private func opened(_ bytes: UnsafeRawBufferPointer, isLast: Bool) {
-        if outboundBytes > 0 { askFlush() }
+        if outboundBytes > 0 { scheduleFlush() }
         if !bytes.isEmpty { handler?.received(bytes) }
-        if isLast, isOpen, !inputOver { endInput() }
+        if isLast, isOpen, !hasInputEnded { endInput() }
     }
 
-    /// The other side is told why, if it listens.
+    /// Sends any pending TLS alert to the peer, then closes the channel.
     private func refuse(_ error: TransportError) {
         flush()
         end(.insecure(error))
     }
 
     private func endInput() {
-        if let transport, !transport.isReady { return fail(TransportError("the other side closed the connection in place of agreeing on TLS")) }
-        inputOver = true
-        want(.readable, false)
+        if let transport, !transport.isReady { return fail(TransportError("the peer closed the connection during the TLS handshake")) }
+        hasInputEnded = true
+        setInterest(.readable, false)
         handler?.inputEnded()
     }
 
@@ -325,9 +326,9 @@ package final class Channel: Watcher, TurnEndWork {
         return code == 0 || code == ECONNRESET || code == EPIPE ? .hungUp : .failed(SystemError("socket", code))
     }
 
-    // MARK: The peer
+    // MARK: Peer liveness
 
-    /// After the peer's input ended: has the channel end once the peer is known to be gone, rather than to wait for what it asked for.
+    /// Closes the channel once the peer is known to be gone, without waiting for its pending requests. Call after the peer's input has ended.
     package func watchPeer() {
         guard isOpen else { return }
         KeepAlive.toDoubtful.set(on: descriptor)
@@ -344,19 +345,19 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
 
-    // MARK: Ending
+    // MARK: Closing
 
-    /// Closes once everything written has been sent, or the peer has not taken it for a while; what is written after this is dropped.
+    /// Closes the channel once all output is sent, or after `lingerMs` at the latest. Later writes are dropped.
     package func closeWhenSent() {
         guard isOpen, !closesWhenSent else { return }
         closesWhenSent = true
-        // No handshake is worked out for a last word.
-        if outboundBytes == 0 || isAnswering && transport?.isReady == false { return end(.closedHere) }
-        // Held until then, by whoever or nobody: a channel may not go before it is closed.
+        // Do not complete a handshake only to send a final message.
+        if outboundBytes == 0 || isTLSServer && transport?.isReady == false { return end(.closedHere) }
+        // The timer retains the channel, which must not be released before it is closed.
         loop.after(milliseconds: Self.lingerMs) { self.close() }
     }
 
-    /// A last word before `close()`: what the system does not take at once is lost.
+    /// Makes one attempt to send a final message before `close()`. Bytes that the kernel does not accept immediately are lost.
     package func sendAtOnce(_ bytes: [UInt8]) {
         guard isOpen, outboundBytes == 0, transport == nil else { return }
         _ = bytes.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
@@ -364,7 +365,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     package func fail(_ error: TransportError) { end(.insecure(error)) }
 
-    /// Closes now, dropping what was not sent.
+    /// Closes the channel immediately and drops unsent output.
     package func close() { end(.closedHere) }
 
     private func end(_ how: ChannelEnd) {
@@ -378,7 +379,7 @@ package final class Channel: Watcher, TurnEndWork {
         descriptor = -1
         watch = nil
         if case .insecure = how { whenInsecure?() }
-        (outbound, unsealed, transport, offer, whenInsecure) = ([], [], nil, nil, nil)
+        (outbound, pendingPlaintext, transport, offer, whenInsecure) = ([], [], nil, nil, nil)
         sent = 0
         budget = nil
         let handler = self.handler

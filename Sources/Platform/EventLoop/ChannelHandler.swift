@@ -1,13 +1,13 @@
 package import SystemIO
 
-/// Why a channel ended.
+/// The reason why a channel closed.
 package enum ChannelEnd: Equatable, Sendable, CustomStringConvertible {
-    /// The node closed it.
+    /// This node closed the channel.
     case closedHere
     /// The peer reset the connection, or closed both directions.
     case hungUp
     case failed(SystemError)
-    /// Its transport could not be agreed on, or was broken into.
+    /// The TLS handshake failed, or the encrypted stream was corrupted.
     case insecure(TransportError)
 
     package var description: String {
@@ -20,15 +20,14 @@ package enum ChannelEnd: Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Hears what happens on a channel. The channel holds it strongly until `ended` was called.
+/// Receives a channel's events. The channel retains its handler until it has called `ended`.
 package protocol ChannelHandler: AnyObject {
-    /// Bytes arrived; they are gone when this returns.
+    /// Delivers received bytes. The buffer is valid only during the call.
     func received(_ bytes: UnsafeRawBufferPointer)
-    /// The peer will send no more; it may still read.
+    /// The peer will send no more data, but may still read.
     func inputEnded()
-    /// What waits to be sent fell below the low-water mark after it had been above the high-water mark. It may be told of from within the very
-    /// write that went above it.
+    /// The output buffer fell to the low-water mark after exceeding the high-water mark. May be called reentrantly, from the write that exceeded it.
     func drained()
-    /// The descriptor is closed; nothing more is told after this.
+    /// The descriptor was closed. No further events follow.
     func ended(_ end: ChannelEnd)
 }

@@ -1,4 +1,4 @@
-/// Hears nothing more of a channel: what is left to send is sent, then it closes.
+/// A handler that ignores all events, for a channel that only sends its remaining output and closes.
 package final class ClosingHandler: ChannelHandler {
     package init() {}
 

@@ -11,8 +11,9 @@ package final class Dialer: Watcher {
     private var timer: TimerID?
     private var done: ((Result<Int32, SystemError>) -> Void)?
 
-    /// Tries every address of `host` in turn, all within `timeoutMs`; `done` is called once, with a connected non-blocking socket that `owner`
-    /// owns from then on, unless `cancel()` came first. An owner that is gone by then gets nothing, and the socket is closed.
+    /// Tries each address of `host` in turn, within a total of `timeoutMs`. Calls `done` once unless `cancel()` is called first. On
+    /// success, `owner` takes ownership of the connected, non-blocking socket. If `owner` has been released, the socket is closed and
+    /// `done` is not called.
     package init<Owner: AnyObject>(
         _ loop: EventLoop, for owner: Owner, host: String, port: UInt16, timeoutMs: Int, done: @escaping (Owner, Result<Int32, SystemError>) -> Void
     ) {
@@ -86,7 +87,7 @@ package final class Dialer: Watcher {
         done?(result)
     }
 
-    /// Gives up; `done` is not called.
+    /// Cancels the attempt without calling `done`.
     package func cancel() {
         done = nil
         loop.cancel(timer)

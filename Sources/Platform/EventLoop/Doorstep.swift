@@ -1,24 +1,24 @@
-/// Connections that have not shown yet who they are. Each has a moment for that, and when there are too many the oldest of the host
-/// with the most goes first: so strangers never keep a node out that says at once what it is, and a flood pushes out its own.
+/// Limits the number and lifetime of unauthenticated connections. At the limit, it evicts the oldest connection of the host that has the
+/// most. A flood therefore evicts its own connections, and cannot lock out a node that authenticates promptly.
 package final class Doorstep {
     package enum Reason { case late, crowded }
 
-    private struct Guest {
+    private struct Entry {
         let id: ObjectIdentifier
         let host: PeerHost
         var timer: TimerID
         let turnOut: (Reason) -> Void
     }
 
-    /// Links between nodes that have not proven anything: so many at most.
+    /// The maximum number of unauthenticated links between nodes.
     package static let unprovenMax = 64
-    /// Time to show who it is, for a connection without a client's place and for a link without its proof.
+    /// The authentication timeout for links between nodes, and for connections that have no client slot.
     package static let proofMs = 1000
 
     private let loop: EventLoop
     private let milliseconds: Int
-    /// In the order of their coming.
-    private var guests: [Guest] = []
+    /// Ordered by arrival.
+    private var entries: [Entry] = []
     private var counts: [PeerHost: Int] = [:]
 
     package init(_ loop: EventLoop, milliseconds: Int) {
@@ -26,41 +26,42 @@ package final class Doorstep {
         self.milliseconds = milliseconds
     }
 
-    package var count: Int { guests.count }
+    package var count: Int { entries.count }
 
-    /// `turnOut` is called once, unless it leaves before, and must end it. At most `placesMax` stay.
-    package func enter(_ guest: AnyObject, of host: PeerHost = PeerHost(bytes: []), placesMax: Int, turnOut: @escaping (Reason) -> Void) {
-        let id = ObjectIdentifier(guest)
-        while guests.count >= max(1, placesMax) {
+    /// Registers a connection, evicting others to stay within `placesMax`. Unless the connection leaves first, `turnOut` is called once and
+    /// must close it.
+    package func enter(_ connection: AnyObject, of host: PeerHost = PeerHost(bytes: []), placesMax: Int, turnOut: @escaping (Reason) -> Void) {
+        let id = ObjectIdentifier(connection)
+        while entries.count >= max(1, placesMax) {
             let most = counts.values.max()
-            remove(at: guests.firstIndex { counts[$0.host] == most } ?? 0).turnOut(.crowded)
+            remove(at: entries.firstIndex { counts[$0.host] == most } ?? 0).turnOut(.crowded)
         }
-        guests.append(Guest(id: id, host: host, timer: timer(id), turnOut: turnOut))
+        entries.append(Entry(id: id, host: host, timer: timer(id), turnOut: turnOut))
         counts[host, default: 0] += 1
     }
 
     private func timer(_ id: ObjectIdentifier, again: Bool = false) -> TimerID {
         let dueMs = EventLoop.nowMs() + milliseconds
         return loop.after(milliseconds: milliseconds) { [weak self] in
-            guard let self, let index = self.guests.firstIndex(where: { $0.id == id }) else { return }
-            // It was this node that was late: what came meanwhile is heard first.
+            guard let self, let index = self.entries.firstIndex(where: { $0.id == id }) else { return }
+            // The timer fired late, so this node was stalled. Extend the deadline once, so that input received meanwhile is processed first.
             if !again, EventLoop.nowMs() - dueMs > self.milliseconds / 10 {
-                self.guests[index].timer = self.timer(id, again: true)
+                self.entries[index].timer = self.timer(id, again: true)
             } else {
                 self.remove(at: index).turnOut(.late)
             }
         }
     }
 
-    private func remove(at index: Int) -> Guest {
-        let guest = guests.remove(at: index)
-        loop.cancel(guest.timer)
-        counts[guest.host] = counts[guest.host].flatMap { $0 > 1 ? $0 - 1 : nil }
-        return guest
+    private func remove(at index: Int) -> Entry {
+        let entry = entries.remove(at: index)
+        loop.cancel(entry.timer)
+        counts[entry.host] = counts[entry.host].flatMap { $0 > 1 ? $0 - 1 : nil }
+        return entry
     }
 
-    /// It has shown who it is, or is gone.
-    package func leave(_ guest: AnyObject) {
-        if let index = guests.firstIndex(where: { $0.id == ObjectIdentifier(guest) }) { _ = remove(at: index) }
+    /// Unregisters a connection that has authenticated or closed.
+    package func leave(_ connection: AnyObject) {
+        if let index = entries.firstIndex(where: { $0.id == ObjectIdentifier(connection) }) { _ = remove(at: index) }
     }
 }

@@ -4,7 +4,7 @@ import Glibc
 import Synchronization
 package import SystemIO
 
-/// What a descriptor is watched for, or turned out to be.
+/// A set of epoll events, either requested or reported.
 package struct Readiness: OptionSet, Sendable {
     package let rawValue: UInt32
     package init(rawValue: UInt32) { self.rawValue = rawValue }
@@ -12,31 +12,31 @@ package struct Readiness: OptionSet, Sendable {
     package static let readable = Readiness(rawValue: EPOLLIN.rawValue)
     package static let writable = Readiness(rawValue: EPOLLOUT.rawValue)
     package static let priority = Readiness(rawValue: EPOLLPRI.rawValue)
-    /// An error is pending; reported whether asked for or not.
+    /// An error is pending. Reported even if not requested.
     package static let error = Readiness(rawValue: EPOLLERR.rawValue)
-    /// Both directions are closed; reported whether asked for or not.
+    /// Both directions are closed. Reported even if not requested.
     package static let hangUp = Readiness(rawValue: EPOLLHUP.rawValue)
 }
 
-/// Is told when a descriptor it watches is ready. Level-triggered: told again while it stays ready.
+/// Receives readiness events for a descriptor. Events are level-triggered: they repeat while the descriptor stays ready.
 package protocol Watcher: AnyObject {
     func became(_ ready: Readiness)
 }
 
-/// Has work to do once the events at hand are handled: one write for many replies.
+/// Work that is deferred to the end of a loop iteration (a turn), such as sending many replies with one write.
 package protocol TurnEndWork: AnyObject {
     func turnEnded()
 }
 
-/// Names a watched descriptor until it is unwatched.
+/// Identifies a watched descriptor until it is unwatched.
 package struct WatchID: Hashable, Sendable {
     package let index: Int
     let generation: UInt32
 }
 
-/// The event loop: every socket sits in one epoll set, which one Dispatch source watches on one serial queue.
+/// The event loop. All sockets are in one epoll set, which one Dispatch source watches on one serial queue.
 ///
-/// A source for each socket was measured at half the speed and twice the CPU: see Docs/Decisions.
+/// One source per socket measured half the speed and twice the CPU usage; see Docs/Decisions.
 package final class EventLoop {
     private struct Slot {
         var watcher: (any Watcher)?
@@ -44,9 +44,9 @@ package final class EventLoop {
     }
 
     private static let batchEvents = 256
-    /// How long one drain may hold the queue: signals, and what else Dispatch runs there, wait as long.
+    /// The maximum time that one drain may occupy the queue. Signal handlers and other Dispatch work on the queue can be delayed this long.
     private static let drainNanoseconds: UInt64 = 20_000_000
-    /// How long a drain waits for the next event before it gives the queue back: waking up by Dispatch costs as much as a request.
+    /// The time that a drain waits for another event before yielding the queue. A wake-up through Dispatch costs as much as a request.
     private static let lingerMsMax: UInt64 = 4
     private static let wakeToken = UInt64.max
 
@@ -58,25 +58,25 @@ package final class EventLoop {
     private var timers = TimerHeap<() -> Void>()
     private var armedDeadline: UInt64?
     private var turnEnd: [any TurnEndWork] = []
-    /// The round at hand.
+    /// The batch of deferred work that is currently running.
     private var turnEnding: [any TurnEndWork] = []
-    /// The way in from other threads.
+    /// The queue through which other threads submit work.
     package let inbox: LoopInbox
-    /// What others can have run here: see `LoopCallback`.
+    /// The closures that other threads can invoke on this loop; see `LoopCallback`.
     private var callbacks: [UInt64: () -> Void] = [:]
     private var lastCallback: UInt64 = 0
     private var isDraining = false
     private let events = UnsafeMutablePointer<epoll_event>.allocate(capacity: EventLoop.batchEvents)
 
-    /// Scratch space for reads: what is in it is gone with the next read of anybody.
+    /// A scratch buffer shared by all channels. The next read overwrites it.
     let readBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 128 << 10, alignment: 16)
-    /// What a transport finds in it, and in the part of a record that came before.
+    /// A scratch buffer for the plaintext of `readBuffer`, plus that of a partial TLS record from an earlier read.
     let openedBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 160 << 10, alignment: 16)
 
-    /// Made for the first one.
+    /// Created for the first handshake.
     var handshakes: HandshakeThread?
 
-    /// The loop lives as long as the process: releasing it is a mistake.
+    /// The loop must live as long as the process and must never be released.
     init(on queue: DispatchQueue) throws(SystemError) {
         epoll = epoll_create1(Int32(EPOLL_CLOEXEC))
         guard epoll >= 0 else { throw SystemError("epoll_create1") }
@@ -95,7 +95,7 @@ package final class EventLoop {
 
     // MARK: Descriptors
 
-    /// Watches `descriptor`; the watcher is held until it unwatches, which it must before it closes the descriptor.
+    /// Watches `descriptor` and retains `watcher` until `unwatch`, which must be called before the descriptor is closed.
     package func watch(_ descriptor: Int32, for interest: Readiness, _ watcher: any Watcher) throws(SystemError) -> WatchID {
         let index: Int
         if let free = freeSlots.popLast() {
@@ -132,10 +132,10 @@ package final class EventLoop {
 
     private func token(_ id: WatchID) -> UInt64 { UInt64(id.generation) << 32 | UInt64(id.index) }
 
-    /// What Dispatch calls: something is ready, or a timer is due.
+    /// Called by Dispatch when a descriptor is ready or a timer is due.
     private func run() {
         isDraining = true
-        // Dispatch's timer is set again only where it has fired.
+        // Mark the Dispatch timer for rearming only if it has fired.
         if let armed = armedDeadline, armed <= Self.now() { armedDeadline = nil }
         drain()
         isDraining = false
@@ -155,7 +155,7 @@ package final class EventLoop {
 
     private var isTimerDue: Bool { timers.soonest.map { $0 <= Self.now() } ?? false }
 
-    /// Not past the next timer, but for the millisecond that is begun.
+    /// The `epoll_wait` timeout, limited to the time until the next timer, rounded up to a millisecond.
     private var lingerMs: Int32 {
         guard let soonest = timers.soonest else { return Int32(Self.lingerMsMax) }
         let now = Self.now()
@@ -163,17 +163,17 @@ package final class EventLoop {
     }
 
     private func deliver(_ event: epoll_event) {
-        if event.data.u64 == Self.wakeToken { return takePosted() }
+        if event.data.u64 == Self.wakeToken { return runPostedItems() }
         let index = Int(event.data.u64 & 0xffff_ffff)
         let generation = UInt32(event.data.u64 >> 32)
-        // An earlier event of this batch may have unwatched it: its slot has moved on.
+        // An earlier event in this batch may have unwatched the descriptor, which changes the slot's generation.
         guard slots[index].generation == generation, let watcher = slots[index].watcher else { return }
         watcher.became(Readiness(rawValue: event.events))
     }
 
     // MARK: Turns
 
-    /// Calls `work` once when the events at hand are handled. May be asked for again from there: that makes another round.
+    /// Calls `work` once after the current events are handled. Work that is scheduled from that call runs in a further round.
     package func atTurnEnd(_ work: any TurnEndWork) { turnEnd.append(work) }
 
     private func finishTurn() {
@@ -192,7 +192,7 @@ package final class EventLoop {
         return lastCallback
     }
 
-    private func takePosted() {
+    private func runPostedItems() {
         for item in inbox.take() {
             switch item {
             case .work(let body): body()
@@ -211,7 +211,7 @@ package final class EventLoop {
     /// The monotonic clock, in milliseconds.
     package static func nowMs() -> Int { Int(now() / 1_000_000) }
 
-    /// Runs `action` once, `milliseconds` from now, unless cancelled before.
+    /// Runs `action` once after `milliseconds`, unless the timer is cancelled first.
     @discardableResult
     package func after(milliseconds: Int, _ action: @escaping () -> Void) -> TimerID {
         let id = timers.insert(deadline: Self.now() + UInt64(max(0, milliseconds)) * 1_000_000, action)

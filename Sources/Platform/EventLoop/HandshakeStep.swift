@@ -1,18 +1,19 @@
-/// One step of a handshake, worked out beside the loop: its arithmetic takes as long as tens to hundreds of requests.
+/// One step of a TLS handshake. It runs off the loop, because its cryptography takes as long as tens to hundreds of requests.
 ///
-/// Meanwhile it stands in for the transport, which nobody else may touch. A step that its channel lets go of before its turn is not taken.
+/// While it runs, the step is a placeholder for the transport, which no other code may use. A step that its channel releases before it
+/// starts is skipped.
 final class HandshakeStep: Transport, @unchecked Sendable {
     struct Outcome: @unchecked Sendable {
-        /// The channel's again.
+        /// The transport, which the channel owns again.
         let transport: any Transport
         var answer: [UInt8] = []
-        /// What came behind the handshake's end.
+        /// Plaintext that followed the end of the handshake.
         var bytes: [UInt8] = []
         var isLast = false
         var error: TransportError?
     }
 
-    /// For the part of a record that came before.
+    /// Extra buffer space for a partial TLS record from an earlier read.
     private static let recordBytesMax = 32 << 10
 
     private let transport: any Transport
@@ -20,17 +21,17 @@ final class HandshakeStep: Transport, @unchecked Sendable {
 
     init(_ transport: any Transport, _ input: [UInt8]) { (self.transport, self.input) = (transport, input) }
 
-    /// `done` hears on the loop.
+    /// Runs the step on the handshake thread and calls `done` on the loop.
     func run(beside loop: EventLoop, done: @escaping (Outcome) -> Void) {
         let awaited = loop.await(done)
         loop.handshakes = loop.handshakes ?? HandshakeThread()
         guard let thread = loop.handshakes else {
-            return awaited.give(Outcome(transport: transport, error: TransportError("the system has no thread left for TLS")))
+            return awaited.give(Outcome(transport: transport, error: TransportError("cannot create a thread for the TLS handshake")))
         }
-        thread.add { [weak self] in if let self { awaited.give(self.take()) } }
+        thread.add { [weak self] in if let self { awaited.give(self.perform()) } }
     }
 
-    private func take() -> Outcome {
+    private func perform() -> Outcome {
         var outcome = Outcome(transport: transport)
         let room = UnsafeMutableRawBufferPointer.allocate(byteCount: input.count + Self.recordBytesMax, alignment: 16)
         defer { room.deallocate() }
@@ -45,9 +46,9 @@ final class HandshakeStep: Transport, @unchecked Sendable {
         return outcome
     }
 
-    // MARK: Nothing is agreed yet
+    // MARK: Placeholder transport
 
-    private static let early = TransportError("TLS was used before it was agreed on")
+    private static let notReady = TransportError("TLS was used before the handshake completed")
 
     var isReady: Bool { false }
     var isNode: Bool { false }
@@ -55,10 +56,10 @@ final class HandshakeStep: Transport, @unchecked Sendable {
     var commonName: String? { nil }
     var fingerprint: [UInt8]? { nil }
 
-    func begin(into wire: inout [UInt8]) throws(TransportError) { throw Self.early }
+    func begin(into wire: inout [UInt8]) throws(TransportError) { throw Self.notReady }
     func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> OpenedBytes
-    { throw Self.early }
-    func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) { throw Self.early }
+    { throw Self.notReady }
+    func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) { throw Self.notReady }
     func end(into wire: inout [UInt8]) {}
 }

@@ -3,14 +3,15 @@ import Dispatch
 import Synchronization
 import SystemIO
 
-/// Takes a loop's `HandshakeStep`s, in their order. It lives as long as the process.
+/// Runs a loop's `HandshakeStep`s in order. The thread lives as long as the process.
 ///
-/// It gives way to threads that wake up, but keeps its share of the cores: other nodes shake hands, too, and a busy machine must not keep them out.
+/// The thread yields to threads that wake up but keeps its CPU share, because other nodes also need handshakes and must be able to connect
+/// to a busy machine.
 final class HandshakeThread: Sendable {
     private let steps = Mutex<[@Sendable () -> Void]>([])
     private let hasSteps = DispatchSemaphore(value: 0)
 
-    /// Nil: the system has no thread to give.
+    /// Returns nil if the thread cannot be created.
     init?() { if SystemThread.run({ self.work() }) != nil { return nil } }
 
     func add(_ step: @escaping @Sendable () -> Void) {

@@ -2,11 +2,11 @@ package import Dispatch
 import Glibc
 package import SystemIO
 
-/// Looks host names up without keeping the loop from its work.
+/// Resolves host names without blocking the loop.
 package enum HostNames {
     package static let queue = DispatchQueue(label: "ddbnode.resolver", attributes: .concurrent)
 
-    /// The numeric addresses of `host`, in the order to try them; `done` is called on the loop, when the system's resolver gives up at the latest.
+    /// Resolves `host` to numeric addresses, in the order to try them. Calls `done` on the loop. Only the system resolver's timeout applies.
     package static func addresses(_ loop: EventLoop, host: String, done: @escaping (Result<[String], SystemError>) -> Void) {
         loop.run(
             on: queue, { Result { () throws(SystemError) in try Resolver.addresses(host: host, port: 0, passive: false).compactMap(\.host) } },
@@ -15,7 +15,7 @@ package enum HostNames {
 }
 
 extension SocketAddress {
-    /// The address in numbers.
+    /// The address in numeric form.
     fileprivate var host: String? {
         var text = [CChar](repeating: 0, count: Int(NI_MAXHOST))
         let code = withPointer { getnameinfo($0, $1, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) }

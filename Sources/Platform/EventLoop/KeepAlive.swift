@@ -1,22 +1,22 @@
 import Glibc
 
-/// How the system probes the other end of a silent TCP connection, and when it gives the connection up.
+/// TCP keepalive and timeout settings for a socket.
 package struct KeepAlive: Sendable {
-    /// Silence before the first probe, and from one probe to the next; in seconds.
+    /// The idle time before the first probe, and the interval between probes, in seconds.
     let idleS, everyS: Int32
-    /// Probes without an answer.
+    /// The number of unanswered probes after which the connection is dropped.
     let probesMax: Int32
-    /// How long what was sent may stay without an acknowledgement; 0 leaves that to the system.
+    /// The maximum time that sent data may remain unacknowledged. 0 uses the system default.
     let unacknowledgedMs: Int32
 
-    /// For connections that the node opened: somebody waits for the answer.
+    /// For outgoing connections, on which a caller is waiting for a response.
     package static let toServer = KeepAlive(idleS: 10, everyS: 5, probesMax: 3, unacknowledgedMs: 30_000)
-    /// For connections that others opened to the node.
+    /// For incoming connections.
     static let toClient = KeepAlive(idleS: 60, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
-    /// For a peer that may be gone already.
+    /// For a peer that may already be gone.
     static let toDoubtful = KeepAlive(idleS: 5, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
 
-    /// Takes effect at once, on a connected socket too; what the system does not take stays as it is.
+    /// Applies the settings immediately, even to a connected socket. Options that the kernel rejects remain unchanged.
     package func set(on descriptor: Int32) {
         Self.set(descriptor, SOL_SOCKET, SO_KEEPALIVE, 1)
         let tcp = Int32(IPPROTO_TCP)

@@ -2,25 +2,25 @@ import CSystem
 import Glibc
 package import SystemIO
 
-/// Accepts connections: TCP on one address, or those of a socket in a folder.
+/// Accepts connections on one TCP address or on a Unix socket.
 package final class Listener: Watcher {
     private static let acceptsPerEvent = 64
     private static let backlog: Int32 = 1024
-    /// How long a listener rests when descriptors run out: the waiting connection keeps it readable.
-    private static let restMs = 100
+    /// The pause after running out of descriptors. Without it, a pending connection would keep the socket readable and spin the loop.
+    private static let backoffMs = 100
 
     private let loop: EventLoop
     private let descriptor: Int32
     private var watch: WatchID?
     private let accepted: (Int32) -> Void
     private let exhausted: (SystemError) -> Void
-    /// Held open so that, with every descriptor in use, a newcomer can still be accepted and told so.
+    /// A spare descriptor that is freed when descriptors run out, so that a new client can be accepted and sent an error.
     private var reserve: Int32
-    /// The port it listens on, chosen by the system when 0 was asked for; 0 in a folder.
+    /// The listening port, chosen by the system if port 0 was requested. 0 for a Unix socket.
     package let port: UInt16
 
-    /// Binds and listens. `accepted` is given each new socket, non-blocking, which it owns; `exhausted` hears when one had to be
-    /// turned away for want of descriptors.
+    /// Binds and listens. `accepted` takes ownership of each new non-blocking socket. `exhausted` is called when a connection is rejected
+    /// for lack of descriptors.
     package convenience init(
         _ loop: EventLoop, host: String, port: UInt16, accepted: @escaping (Int32) -> Void,
         exhausted: @escaping (SystemError) -> Void
@@ -28,7 +28,7 @@ package final class Listener: Watcher {
         try self.init(loop, Bound(host: host, port: port), accepted: accepted, exhausted: exhausted)
     }
 
-    /// A port that is taken, for one listener on whatever loop.
+    /// A bound, listening socket that can be passed to one listener on any loop.
     package struct Bound: Sendable {
         fileprivate let descriptor: Int32
         package let port: UInt16
@@ -45,7 +45,7 @@ package final class Listener: Watcher {
         try self.init(loop, bound.descriptor, port: bound.port, accepted, exhausted)
     }
 
-    /// The same by a socket in that folder, which the folder's user and root alone can connect to. One that an earlier process left there is replaced.
+    /// Listens on a Unix socket in the given directory, replacing a stale one. Only the directory's owner and root can connect.
     package convenience init(
         _ loop: EventLoop, folder: String, name: String, accepted: @escaping (Int32) -> Void,
         exhausted: @escaping (SystemError) -> Void
@@ -96,7 +96,7 @@ package final class Listener: Watcher {
         var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
         return withUnsafeMutablePointer(to: &storage) {
             $0.withMemoryRebound(to: sockaddr.self, capacity: 1) { _ = getsockname(descriptor, $0, &size) }
-            // The port sits at the same place in both families.
+            // The port has the same offset in `sockaddr_in` and `sockaddr_in6`.
             return UnsafeRawPointer($0).loadUnaligned(fromByteOffset: 2, as: UInt16.self).byteSwapped
         }
     }
@@ -111,15 +111,15 @@ package final class Listener: Watcher {
                 KeepAlive.toClient.set(on: socket)
                 accepted(socket)
             } else if errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS {
-                return turnAway(SystemError("accept"))
+                return rejectConnection(SystemError("accept"))
             } else if errno == EAGAIN {
                 return
             }
-            // Anything else is the one connection's own trouble (it was gone again): on to the next.
+            // Any other error affects only one connection, such as one that was aborted, so continue with the next.
         }
     }
 
-    private func turnAway(_ error: SystemError) {
+    private func rejectConnection(_ error: SystemError) {
         if reserve >= 0 { Glibc.close(reserve) }
         let socket = ddb_accept(descriptor)
         if socket >= 0 {
@@ -131,13 +131,13 @@ package final class Listener: Watcher {
         reserve = open("/dev/null", O_RDONLY | O_CLOEXEC)
         exhausted(error)
         if let watch { loop.change(watch, of: descriptor, to: []) }
-        loop.after(milliseconds: Self.restMs) { [weak self] in
+        loop.after(milliseconds: Self.backoffMs) { [weak self] in
             guard let self, let watch = self.watch else { return }
             self.loop.change(watch, of: self.descriptor, to: .readable)
         }
     }
 
-    /// Stops listening; connections already accepted live on.
+    /// Stops listening. Accepted connections stay open.
     package func close() {
         guard let watch else { return }
         loop.unwatch(watch, descriptor)

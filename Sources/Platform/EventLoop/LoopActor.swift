@@ -2,15 +2,15 @@ package import Dispatch
 import Synchronization
 package import SystemIO
 
-/// Runs an actor's jobs in the turns of an event loop, so that a call from elsewhere is a compile error, or traps.
+/// Runs an actor's jobs on an event loop, so that a call from another thread fails to compile or traps.
 package final class LoopExecutor: SerialExecutor {
-    /// What the loop's events come by: a target for Dispatch sources.
+    /// The queue on which the loop runs. Use it as the target of Dispatch sources.
     package let queue: DispatchQueue
     private let inbox = Mutex<LoopInbox?>(nil)
 
     package init(_ label: String) { queue = DispatchQueue(label: label) }
 
-    /// The one loop of this executor. It lives as long as the process.
+    /// Creates this executor's only loop, which lives as long as the process.
     package func makeLoop() throws(SystemError) -> EventLoop {
         let loop = try EventLoop(on: queue)
         inbox.withLock { $0 = loop.inbox }
@@ -22,7 +22,7 @@ package final class LoopExecutor: SerialExecutor {
         post { job.runSynchronously(on: self.asUnownedSerialExecutor()) }
     }
 
-    /// Runs `body` in a turn of the loop, or on its queue while there is none; in the order in which it is given.
+    /// Runs `body` on the loop, or directly on the queue if the loop does not exist yet. Closures run in the order in which they are posted.
     package func post(_ body: @escaping @Sendable () -> Void) {
         if let inbox = inbox.withLock({ $0 }) { inbox.post(body) } else { queue.async(execute: body) }
     }
@@ -30,10 +30,10 @@ package final class LoopExecutor: SerialExecutor {
     package func checkIsolated() { dispatchPrecondition(condition: .onQueue(queue)) }
 }
 
-/// The isolation of all that decides for the node: replication, elections, its role, its operators. One process has one loop of this kind.
+/// The global actor for the node's control logic: replication, elections, role changes and operator commands. A process has one such loop.
 ///
-/// What serves clients has loops of its own. Channels, timers and database connections belong to whatever loop they were made for: they are not Sendable, so
-/// the compiler keeps them there.
+/// Clients are served on separate loops. Channels, timers and database connections belong to the loop that they were created for. They are
+/// not Sendable, so the compiler confines them to it.
 @globalActor package actor LoopActor {
     package static let shared = LoopActor()
     package static let executor = LoopExecutor("ddbnode.loop")
@@ -44,12 +44,12 @@ package final class LoopExecutor: SerialExecutor {
 
     package nonisolated var unownedExecutor: UnownedSerialExecutor { Self.executor.asUnownedSerialExecutor() }
 
-    /// Runs `body` on the loop, from any thread, in order of posting.
+    /// Runs `body` on the loop, in posting order. Safe to call from any thread.
     package static func post(_ body: @escaping @LoopActor @Sendable () -> Void) { executor.post { assumeIsolated(body) } }
 
-    /// Enters the isolation from a callback that is known to run on the loop's queue; traps when it does not.
+    /// Enters the actor's isolation from a callback that runs on the loop's queue. Traps on any other queue.
     ///
-    /// The standard library offers this for MainActor alone, by the same cast: the two closure types differ in isolation only.
+    /// The standard library offers this only for MainActor, using the same cast: the two closure types differ only in isolation.
     package static func assumeIsolated<T: Sendable>(_ body: @LoopActor () -> T) -> T {
         dispatchPrecondition(condition: .onQueue(queue))
         return withoutActuallyEscaping(body) { unsafeBitCast($0, to: (() -> T).self)() }

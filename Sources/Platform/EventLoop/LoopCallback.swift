@@ -1,7 +1,7 @@
 package import Dispatch
 import Synchronization
 
-/// Has something run on a loop, from any thread, as often as it is called. Once nobody holds it, the loop lets go of what it was to run.
+/// A handle with which any thread can run a closure on a loop, any number of times. Releasing the handle releases the closure.
 package final class LoopCallback: Sendable {
     private let inbox: LoopInbox
     private let number: UInt64
@@ -16,7 +16,7 @@ package final class LoopCallback: Sendable {
     package func call() { inbox.post(.call(number)) }
 }
 
-/// Somebody on a loop who waits for a value from elsewhere: it may be given by any thread, once.
+/// A one-shot promise. Any thread may supply the value, which is delivered to a callback on the loop.
 package final class Awaited<Value: Sendable>: Sendable {
     fileprivate final class Box: Sendable {
         let value = Mutex<Value?>(nil)
@@ -37,10 +37,10 @@ package final class Awaited<Value: Sendable>: Sendable {
 }
 
 extension EventLoop {
-    /// `body` runs here whenever it is called.
+    /// Returns a handle that runs `body` on this loop each time it is called.
     package func callback(_ body: @escaping () -> Void) -> LoopCallback { LoopCallback(inbox, remember(body)) }
 
-    /// `done` is called here once the value is given; never, when nobody is left who could give it.
+    /// Returns a promise whose value is passed to `done` on this loop. If the promise is released without a value, `done` is never called.
     package func await<Value: Sendable>(_ done: @escaping (Value) -> Void) -> Awaited<Value> {
         let box = Awaited<Value>.Box()
         let callback = callback {
@@ -53,7 +53,7 @@ extension EventLoop {
         return Awaited(box, callback)
     }
 
-    /// Has `work` done on another queue; `done` hears here what came of it.
+    /// Runs `work` on another queue, then calls `done` with the result on this loop.
     package func run<Value: Sendable>(on queue: DispatchQueue, _ work: @escaping @Sendable () -> Value, done: @escaping (Value) -> Void) {
         let awaited = self.await(done)
         queue.async { awaited.give(work()) }

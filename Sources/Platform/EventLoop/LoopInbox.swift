@@ -3,17 +3,17 @@ import Glibc
 import Synchronization
 import SystemIO
 
-/// What other threads leave for a loop: it is taken in the order in which it came.
+/// A FIFO queue through which other threads submit work to a loop.
 package final class LoopInbox: Sendable {
     enum Item {
         case work(@Sendable () -> Void)
-        /// What the loop keeps under that number is to run, or to go.
+        /// Runs (`call`) or releases (`forget`) the callback that is registered under this number.
         case call(UInt64)
         case forget(UInt64)
     }
 
     private let items = Mutex<[Item]>([])
-    /// Readable while there is something.
+    /// An eventfd that is readable while items are queued.
     let wake: Int32
 
     init() throws(SystemError) {
@@ -21,7 +21,7 @@ package final class LoopInbox: Sendable {
         guard wake >= 0 else { throw SystemError("eventfd") }
     }
 
-    /// Runs `body` on the loop, as an event would.
+    /// Runs `body` on the loop, like an event handler.
     package func post(_ body: @escaping @Sendable () -> Void) { post(.work(body)) }
 
     func post(_ item: Item) {
@@ -35,7 +35,7 @@ package final class LoopInbox: Sendable {
     }
 
     func take() -> [Item] {
-        // Emptied first: what is left from now on wakes the loop again.
+        // Reset the eventfd first, so that an item posted from now on wakes the loop again.
         var count: UInt64 = 0
         _ = read(wake, &count, MemoryLayout<UInt64>.size)
         return items.withLock { items in

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// What channels hold for peers that don't read it, all together, whatever loops they are on. A little of each is not counted.
+/// A limit on the total unsent output of channels across all loops. A small allowance per channel is not counted.
 package final class OutputBudget: Sendable {
     private let limit: Atomic<Int>
     private let held = Atomic<Int>(0)

@@ -1,8 +1,8 @@
 import Glibc
 
-/// The machine at the other end of a connection, as far as one can be told from another.
+/// Identifies the host at the other end of a connection, as far as its address allows.
 package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
-    /// Of IPv4 all four bytes; of IPv6 the first eight: who has one address there has all that begin like it. Empty: not known.
+    /// The four bytes of an IPv4 address, or the /64 prefix of an IPv6 address, because one host can use the whole prefix. Empty if unknown.
     private let bytes: [UInt8]
 
     package init(bytes: [UInt8]) { self.bytes = bytes }
@@ -26,14 +26,14 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// A Unix socket.
+    /// Whether the descriptor is a Unix socket.
     static func isLocal(_ descriptor: Int32) -> Bool {
         var family = sockaddr()
         var size = socklen_t(MemoryLayout<sockaddr>.size)
         return getsockname(descriptor, &family, &size) == 0 && Int32(family.sa_family) == AF_UNIX
     }
 
-    /// The other end's address in digits, nil where it is on this machine; 0.0.0.0 where it is gone.
+    /// Returns the peer's numeric address, nil if the peer is local, or `0.0.0.0` if it has disconnected.
     package static func remoteAddress(of descriptor: Int32) -> String? {
         var storage = sockaddr_storage()
         var size = socklen_t(MemoryLayout<sockaddr_storage>.size)
@@ -45,9 +45,9 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
                     && getnameinfo(address, size, &text, socklen_t(text.count), nil, 0, NI_NUMERICHOST) == 0
             }
         }
-        // Who has reset its connection has no address any more, and must not pass for somebody on this machine.
+        // A peer that reset its connection no longer has an address, and must not be mistaken for a local client.
         guard isKnown else { return Int32(storage.ss_family) == AF_UNIX ? nil : "0.0.0.0" }
-        // What names an interface belongs to this machine alone.
+        // Strip the zone ID (`%eth0`), which is meaningful only on this machine.
         let digits = String(decoding: text.prefix { $0 != 0 && $0 != 0x25 }.map { UInt8(bitPattern: $0) }, as: UTF8.self)
         let address = digits.hasPrefix("::ffff:") ? String(digits.dropFirst(7)) : digits
         return address.hasPrefix("127.") || address == "::1" ? nil : address

@@ -1,14 +1,14 @@
 import Dispatch
 import Glibc
 
-/// Tells a peer that closed its socket from one that only has no more to send: to TCP both look alike until something is sent.
+/// Distinguishes a peer that closed its socket from one that only half-closed it. TCP cannot do so until data is sent.
 ///
-/// On this machine the peer's own end of the connection is listed by the kernel, with inode 0 once no process holds it. From another machine only time
-/// tells: keep-alive probes are answered with a reset when its system has forgotten the connection.
+/// For a local peer, the kernel lists the peer's socket, with inode 0 once no process holds it. A remote peer is detected only later, when
+/// its host has discarded the connection and answers a keepalive probe with a reset.
 enum PeerPresence {
     private static let queue = DispatchQueue(label: "ddbnode.peer-presence", qos: .utility)
 
-    /// Calls `done` on the loop: true when the peer is on this machine and its end is held by no process any more.
+    /// Calls `done` on the loop, with true if the peer is local and no process holds its socket any longer.
     static func isGone(_ loop: EventLoop, _ descriptor: Int32, done: @escaping (Bool) -> Void) {
         guard let own = endpoint(descriptor, getsockname), let peer = endpoint(descriptor, getpeername), own.isLoopback, peer.isLoopback else {
             return done(false)
@@ -17,20 +17,20 @@ enum PeerPresence {
     }
 
     private struct Endpoint: Sendable {
-        /// As the kernel's table has it: `0100007F:1B59`.
+        /// The endpoint in the format of `/proc/net/tcp`, such as `0100007F:1B59`.
         let text: String
         let isLoopback: Bool
         let isV6: Bool
     }
 
     private static func endpoint(
-        _ descriptor: Int32, _ ask: (Int32, UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> Int32
+        _ descriptor: Int32, _ getName: (Int32, UnsafeMutablePointer<sockaddr>, UnsafeMutablePointer<socklen_t>) -> Int32
     ) -> Endpoint? {
         var bytes = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_storage>.size)
         var size = socklen_t(bytes.count)
         let result = bytes.withUnsafeMutableBytes { raw -> Int32 in
             guard let address = raw.baseAddress?.assumingMemoryBound(to: sockaddr.self) else { return -1 }
-            return ask(descriptor, address, &size)
+            return getName(descriptor, address, &size)
         }
         guard result == 0 else { return nil }
         let family = Int32(bytes[0]) | Int32(bytes[1]) << 8
@@ -40,7 +40,7 @@ enum PeerPresence {
         }
         guard family == AF_INET6 else { return nil }
         let address = bytes[8..<24]
-        // Words of four bytes in the machine's order.
+        // The kernel prints 32-bit words in host byte order.
         let text = stride(from: 8, to: 24, by: 4).map { bytes[$0..<($0 + 4)].reversed().map(hex).joined() }.joined()
         let isLoopback = address.dropLast().allSatisfy { $0 == 0 } && address.last == 1
         return Endpoint(text: text + ":" + port, isLoopback: isLoopback, isV6: true)
@@ -51,7 +51,7 @@ enum PeerPresence {
         return byte < 16 ? "0" + digits : digits
     }
 
-    /// Whether some process holds that end. Where the table can't be read: yes, for all that is known.
+    /// Whether a process holds the socket. Assumes that one does if the table cannot be read.
     private static func isHeld(local: String, remote: String, table: String) -> Bool {
         guard let file = fopen(table, "re") else { return true }
         defer { fclose(file) }

@@ -1,7 +1,7 @@
 import Glibc
 import SystemIO
 
-/// A socket address of either family.
+/// An IPv4 or IPv6 socket address.
 struct SocketAddress: Sendable {
     let family: Int32
     private let storage: sockaddr_storage
@@ -21,7 +21,7 @@ struct SocketAddress: Sendable {
 }
 
 enum Resolver {
-    /// The addresses of a host name. Blocks while a name server is asked: not for the loop, unless `host` is numeric.
+    /// Resolves a host name. Blocks during DNS queries, so do not call it on a loop unless `host` is numeric.
     static func addresses(host: String, port: UInt16, passive: Bool) throws(SystemError) -> [SocketAddress] {
         var hints = addrinfo()
         hints.ai_family = AF_UNSPEC

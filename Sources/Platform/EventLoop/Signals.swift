@@ -1,7 +1,7 @@
 import Dispatch
 import Glibc
 
-/// Turns signals into calls on the loop; their default action is off from then on.
+/// Delivers signals as callbacks on the loop, and disables their default actions.
 @LoopActor package final class Signals {
     private var sources: [any DispatchSourceSignal] = []
 

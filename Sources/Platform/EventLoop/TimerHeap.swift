@@ -1,11 +1,11 @@
 import HeapModule
 
-/// Names a timer until it fires or is cancelled.
+/// Identifies a timer until it fires or is cancelled.
 package struct TimerID: Hashable, Sendable {
     let number: UInt64
 }
 
-/// The loop's deadlines, soonest first. Cancelled entries stay until they surface or outnumber the live.
+/// A min-heap of the loop's deadlines. Cancelled entries remain until they reach the top or outnumber the active ones.
 struct TimerHeap<Action> {
     private struct Entry: Comparable {
         let deadline: UInt64
@@ -18,7 +18,7 @@ struct TimerHeap<Action> {
     private var actions: [UInt64: Action] = [:]
     private var lastID: UInt64 = 0
 
-    /// The soonest deadline, in the clock's nanoseconds; cancelled entries may make it too soon, never too late.
+    /// The earliest deadline, in nanoseconds on the monotonic clock. A cancelled entry can make it too early, but never too late.
     var soonest: UInt64? { entries.min?.deadline }
 
     mutating func insert(deadline: UInt64, _ action: Action) -> TimerID {
@@ -33,7 +33,7 @@ struct TimerHeap<Action> {
         entries = Heap(entries.unordered.filter { actions[$0.id] != nil })
     }
 
-    /// The next action due at `now`, removed; nil when none is.
+    /// Removes and returns the next action that is due at `now`, or returns nil if none is.
     mutating func popDue(now: UInt64) -> Action? {
         while let first = entries.min, first.deadline <= now {
             entries.removeMin()

@@ -1,34 +1,34 @@
-/// What stands between the bytes of a channel and those of its socket: TLS. It belongs to one loop at a time.
+/// The TLS layer between a channel and its socket. A transport belongs to one loop at a time.
 package protocol Transport: AnyObject {
-    /// Both sides have agreed: what is written goes out. Until then it waits.
+    /// Whether the handshake is complete. Writes are buffered until then.
     var isReady: Bool { get }
-    /// The other side has shown by it that it is a node of this cluster.
+    /// Whether the handshake authenticated the peer as a node of this cluster.
     var isNode: Bool { get }
 
-    /// What both sides agreed on; nil until then.
+    /// The negotiated parameters, or nil before the handshake completes.
     var agreement: TransportAgreement? { get }
-    /// Whom the other side's certificate names (CN); nil where it showed none that was found good.
+    /// The common name (CN) in the peer's certificate, or nil if the peer presented no valid certificate.
     var commonName: String? { get }
-    /// SHA-256 of this side's certificate; nil where it shows none.
+    /// The SHA-256 hash of the local certificate, or nil if there is none.
     var fingerprint: [UInt8]? { get }
 
-    /// What this side has to say first.
+    /// Appends the first handshake message to `wire`.
     func begin(into wire: inout [UInt8]) throws(TransportError)
-    /// Bytes came from the other side: what they hold is put into `room`, which is larger than they are by a record; `wire` gets what is to be answered.
+    /// Decrypts received bytes into `room`, which must be one record larger than `bytes`. Appends any protocol response to `wire`.
     func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> OpenedBytes
     func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError)
-    /// Nothing more will be sent.
+    /// Appends the notification that no more data will be sent.
     func end(into wire: inout [UInt8])
 }
 
-/// How a connection is encrypted, and who the other side is by its certificate.
+/// The negotiated TLS parameters of a connection, and the identity in the peer's certificate.
 package struct TransportAgreement: Hashable, Sendable {
-    /// As OpenSSL names it: `TLSv1.3`.
+    /// OpenSSL's name for the protocol version, such as `TLSv1.3`.
     package let version: String
-    /// `TLS_AES_256_GCM_SHA384`
+    /// The cipher suite, such as `TLS_AES_256_GCM_SHA384`.
     package let cipher: String
-    /// Nil: it showed none. One that is there was found good.
+    /// The names in the peer's verified certificate, or nil if it presented none.
     package let certificate: CertificateNames?
 
     package init(version: String, cipher: String, certificate: CertificateNames?) {
@@ -36,7 +36,7 @@ package struct TransportAgreement: Hashable, Sendable {
     }
 }
 
-/// Of whom a certificate is, and who vouches for that; as X.509 encodes names.
+/// The subject and issuer of a certificate, as encoded X.509 names.
 package struct CertificateNames: Hashable, Sendable {
     package let subject: [UInt8]
     package let issuer: [UInt8]
@@ -46,25 +46,25 @@ package struct CertificateNames: Hashable, Sendable {
 
 package struct OpenedBytes: Equatable, Sendable {
     package let count: Int
-    /// The other side will send no more.
+    /// Whether the peer has signalled the end of its data.
     package let isLast: Bool
 
     package init(count: Int, isLast: Bool) { (self.count, self.isLast) = (count, isLast) }
 }
 
-/// Why the two sides can't talk.
+/// A TLS failure that makes the connection unusable.
 package struct TransportError: Error, Equatable, Sendable, CustomStringConvertible {
     package let description: String
 
     package init(_ description: String) { self.description = description }
 }
 
-/// A connected socket on its way from one loop to another, with what was agreed on it.
+/// A connected socket and its TLS state, in transit from one loop to another.
 package struct Connection: @unchecked Sendable {
     package let descriptor: Int32
-    /// Nobody else has it.
+    /// Owned exclusively by this value.
     package let transport: (any Transport)?
-    /// What the transport has to say, and could not yet.
+    /// TLS records that have not been sent yet.
     let unsent: [UInt8]
 
     package init(_ descriptor: Int32, _ transport: (any Transport)? = nil, unsent: [UInt8] = []) {
