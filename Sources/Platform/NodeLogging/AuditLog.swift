@@ -3,49 +3,49 @@ import Glibc
 import Synchronization
 package import SystemIO
 
-/// What is on record: what operators did, who could not log in, what became of this node and its cluster. A line of JSON each in a file of its own, whatever the
-/// log's level; the last ones in memory, too.
+/// The audit log: operator commands, failed logins, and changes to this node and its cluster. Each event is written as a JSON line to a
+/// dedicated file, regardless of the log level. The most recent events are also kept in memory.
 package final class AuditLog: Sendable {
-    /// This process's.
+    /// This process's audit log.
     package static let node = AuditLog()
-    /// Its slow statements are kept in the same way.
+    /// The slow query log, which uses the same mechanism.
     package static let slow = AuditLog(name: "slow log")
 
     package struct Event: Sendable, Equatable {
         package let time: String
         package let what: String
-        /// A JSON object of texts.
+        /// A JSON object with string values.
         package let details: String
         package fileprivate(set) var isAnybodys = false
     }
 
     package static let failedLogin = "a login failed"
-    /// So many are kept in memory.
+    /// The number of events kept in memory.
     static let lastMax = 100
-    /// Lines that wait for a disk that hangs; what comes beyond is counted.
+    /// The maximum number of lines queued for a stalled disk. Further lines are dropped and counted.
     private static let waitingMax = 1000
     private static let retryMs = 1000
     private static let valueBytesMax = 1024
-    /// Of the end of a file that was there before.
+    /// The number of bytes read from the end of an existing file to restore recent events.
     private static let readBytesMax = 64 << 10
 
     private struct State {
         var last: [Event] = []
         var waiting = 0
         var dropped = 0
-        /// Nil: there is no file.
+        /// The size limit, or nil if no file is open.
         var bytesMax: Int?
         var trouble: String?
         var listener: (@Sendable (Event) -> Void)?
     }
 
-    /// The file, which its queue alone uses.
+    /// The state of a log file. Accessed only on `queue`.
     private final class File: @unchecked Sendable {
         var path = ""
         var descriptor: Int32 = -1
         var bytes = 0
-        /// It may end within a line.
-        var isBroken = false
+        /// Whether a failed write may have left a partial line.
+        var hasPartialLine = false
         var willRetry = false
     }
 
@@ -57,10 +57,10 @@ package final class AuditLog: Sendable {
 
     package init(name: String = "audit log") { self.name = name }
 
-    /// `listener` hears of what is added from now on, on the thread that adds it; not of what anybody can cause.
+    /// Calls `listener` for each later event, on the thread that adds it. Events that any client can trigger are excluded.
     package func listen(_ listener: @escaping @Sendable (Event) -> Void) { state.withLock { $0.listener = listener } }
 
-    /// Writes to the file from now on, behind what it holds. Of what is there half of `bytesMax` is kept when that is reached, in a second file.
+    /// Starts appending to the file at `path`. At half of `bytesMax`, the file is rotated to `.old`, replacing the previous one.
     package func begin(_ path: String, bytesMax: Int) throws(SystemError) {
         let earlier = try Self.end(of: path)
         (file.path, overflow.path) = (path, path + ".overflow")
@@ -73,22 +73,22 @@ package final class AuditLog: Sendable {
 
     package func limit(bytesMax: Int) { state.withLock { if $0.bytesMax != nil { $0.bytesMax = bytesMax } } }
 
-    /// The last hundred, in their order.
+    /// The last `lastMax` events, oldest first.
     package var last: [Event] { state.withLock(\.last) }
 
-    /// Why lines are missing; nil: all are written.
+    /// A description of the current write failure, or nil if writes succeed.
     package var trouble: String? { state.withLock(\.trouble) }
 
-    /// Never waits. No secret may stand in `fields`.
-    /// - Parameter isAnybodys: it takes no operator to cause this line, so there may be any number of them. They get half of each room, and push no other
-    ///   lines out; what the file has no room for goes to one beside it.
+    /// Adds an event without blocking. `fields` must not contain secrets.
+    /// - Parameter isAnybodys: Whether any client can trigger the event, so that its rate is unbounded. Such events get half of each
+    /// capacity and do not displace others. Those that do not fit in the file go to the `.overflow` file.
     package func add(_ what: String, _ fields: [(String, String)], isAnybodys: Bool = false, at time: String = WallClock.text()) {
         let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
         let event = Event(time: time, what: what, details: LineLogHandler.json(fields), isAnybodys: isAnybodys)
         let mayWait = state.withLock { state in
             if state.last.count == Self.lastMax {
-                let anybodys = state.last.indices.filter { state.last[$0].isAnybodys }
-                state.last.remove(at: anybodys.count < Self.lastMax / 2 ? 0 : anybodys[0])
+                let untrusted = state.last.indices.filter { state.last[$0].isAnybodys }
+                state.last.remove(at: untrusted.count < Self.lastMax / 2 ? 0 : untrusted[0])
             }
             state.last.append(event)
             guard state.bytesMax != nil else { return false }
@@ -104,16 +104,16 @@ package final class AuditLog: Sendable {
         queue.async { self.write([("time", time), ("event", what)] + fields, isAnybodys: isAnybodys) }
     }
 
-    /// Waits until everything so far is written, at most so long.
+    /// Waits up to `milliseconds` for all queued events to be written.
     package func flush(milliseconds: Int = LogWriter.lastLinesMs) {
         let done = DispatchSemaphore(value: 0)
         queue.async { done.signal() }
         _ = done.wait(timeout: .now() + .milliseconds(milliseconds))
     }
 
-    // MARK: The file
+    // MARK: Writing
 
-    /// - Parameter fields: nil: only how many lines are missing.
+    /// Writes an event and the count of dropped lines, if any. If `fields` is nil, writes only the count.
     private func write(_ fields: [(String, String)]?, isAnybodys: Bool) {
         let (dropped, bytesMax) = state.withLock { state in
             if fields != nil { state.waiting -= 1 }
@@ -123,7 +123,7 @@ package final class AuditLog: Sendable {
         var lines = fields.map { LineLogHandler.json($0) + "\n" } ?? ""
         if dropped > 0 { lines += LineLogHandler.json([("time", WallClock.text()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n" }
         let file = isAnybodys && file.bytes > bytesMax / 4 && !isMoved(file) ? overflow : file
-        let bytes = Array(((file.isBroken ? "\n" : "") + lines).utf8)
+        let bytes = Array(((file.hasPartialLine ? "\n" : "") + lines).utf8)
         do throws(SystemError) {
             if file.bytes + bytes.count > bytesMax / 2 {
                 guard rename(file.path, file.path + ".old") == 0 || errno == ENOENT else { throw SystemError("rename") }
@@ -133,7 +133,7 @@ package final class AuditLog: Sendable {
             }
             try FileIO.write(bytes, to: file.descriptor)
             file.bytes += bytes.count
-            file.isBroken = false
+            file.hasPartialLine = false
             state.withLock { $0.trouble = nil }
         } catch {
             let words = "The \(name) can't be written (\(file.path): \(error.reason))."
@@ -141,12 +141,12 @@ package final class AuditLog: Sendable {
                 state.trouble = words
                 state.dropped += dropped + (fields == nil ? 0 : 1)
             }
-            file.isBroken = true
+            file.hasPartialLine = true
             retryLater(isAnybodys: isAnybodys)
         }
     }
 
-    /// So that `trouble` is over when its cause is, though nothing more is added.
+    /// Retries periodically, so that `trouble` clears after the cause is fixed even if no more events are added.
     private func retryLater(isAnybodys: Bool) {
         guard !file.willRetry else { return }
         file.willRetry = true
@@ -156,7 +156,7 @@ package final class AuditLog: Sendable {
         }
     }
 
-    /// Somebody else keeps the files short.
+    /// Whether the file was moved or deleted, as by external log rotation.
     private func isMoved(_ file: File) -> Bool {
         var (own, there) = (stat(), stat())
         return fstat(file.descriptor, &own) != 0 || stat(file.path, &there) != 0 || own.st_ino != there.st_ino
@@ -171,7 +171,7 @@ package final class AuditLog: Sendable {
         (file.descriptor, file.bytes) = (new, Int(status.st_size))
     }
 
-    // MARK: What was there
+    // MARK: Reading an existing file
 
     private static func end(of path: String) throws(SystemError) -> [Event] {
         let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
@@ -187,7 +187,7 @@ package final class AuditLog: Sendable {
 }
 
 extension AuditLog.Event {
-    /// Of a line that this program wrote: the time first, then what happened, in words without quotes.
+    /// Parses a line that this program wrote: the time first, then the event name, which contains no quotes.
     fileprivate init?(line: String) {
         let parts = line.split(separator: "\"", maxSplits: 8, omittingEmptySubsequences: false)
         guard parts.count > 8, parts[1] == "time", parts[5] == "event", line.hasSuffix("}") else { return nil }

@@ -1,26 +1,26 @@
-/// Thins out the lines of a log that come again and again: the first one stands there at once, what repeats it at growing intervals, with a count.
+/// Rate-limits repeated log lines. The first occurrence is written immediately, and repeats are summarized with a count at growing intervals.
 ///
-/// So whatever is tried again may log each attempt: nothing is silent, and nothing floods.
+/// A retry loop can therefore log every attempt without flooding the log.
 package struct LogRepeats<Line> {
     static var firstGapMs: Int { 1000 }
     static var lastGapMs: Int { 600_000 }
-    /// What did not come again for so long, and twice its interval, is news when it does.
+    /// A line is treated as new if it has not recurred for this long, and for twice its current interval.
     static var forgetMs: Int { 30_000 }
     private static var linesMax: Int { 1000 }
 
-    private struct Known {
+    private struct Entry {
         var gapMs: Int
-        /// When the next one is written.
+        /// The earliest time at which the line is written again.
         var dueMs: Int
         var lastMs: Int
-        /// Not written, and how many.
+        /// The most recent suppressed line. `held` counts the suppressed occurrences.
         var newest: Line?
         var held = 0
     }
 
-    private var known: [String: Known] = [:]
+    private var entries: [String: Entry] = [:]
 
-    /// What tells that a line is the same again: its words and values, but for the numbers that stand alone in them, such as times.
+    /// Returns the deduplication key of a line: its message and fields, ignoring `_ms` values and standalone numbers within text.
     package static func key(_ words: String, _ fields: some Sequence<(String, String)>) -> String {
         var key = words
         for (name, value) in fields {
@@ -35,38 +35,38 @@ package struct LogRepeats<Line> {
         return key
     }
 
-    /// A line came. How many it stands for, where it is to be written now; nil: not now.
+    /// Records an occurrence. If the line should be written now, returns the number of occurrences that it represents, and otherwise nil.
     package mutating func came(_ key: String, _ line: Line, nowMs: Int) -> Int? {
-        guard var same = known[key], nowMs - same.lastMs < max(Self.forgetMs, 2 * same.gapMs) else {
-            // Without room a line is written too often rather than not at all.
-            if known.count < Self.linesMax { known[key] = Known(gapMs: Self.firstGapMs, dueMs: nowMs + Self.firstGapMs, lastMs: nowMs) }
+        guard var entry = entries[key], nowMs - entry.lastMs < max(Self.forgetMs, 2 * entry.gapMs) else {
+            // If the table is full, the line is not tracked, so every occurrence is written.
+            if entries.count < Self.linesMax { entries[key] = Entry(gapMs: Self.firstGapMs, dueMs: nowMs + Self.firstGapMs, lastMs: nowMs) }
             return 1
         }
-        same.lastMs = nowMs
-        same.held += 1
-        same.newest = line
-        let count = Self.take(&same, nowMs: nowMs)?.1
-        known[key] = same
+        entry.lastMs = nowMs
+        entry.held += 1
+        entry.newest = line
+        let count = Self.releaseIfDue(&entry, nowMs: nowMs)?.1
+        entries[key] = entry
         return count
     }
 
-    /// To be called from time to time: what was held and is due, each with how many it stands for, and how long ago the last one came: it may be over by now.
+    /// Returns the suppressed lines that are due, each with its count and the age of its last occurrence. Call periodically.
     package mutating func due(nowMs: Int) -> [(line: Line, count: Int, agoMs: Int)] {
-        known = known.filter { $0.value.held > 0 || nowMs - $0.value.lastMs < max(Self.forgetMs, 2 * $0.value.gapMs) }
+        entries = entries.filter { $0.value.held > 0 || nowMs - $0.value.lastMs < max(Self.forgetMs, 2 * $0.value.gapMs) }
         var lines: [(Line, Int, Int)] = []
-        for (key, var same) in known where same.held > 0 {
-            guard let (line, count) = Self.take(&same, nowMs: nowMs) else { continue }
-            known[key] = same
-            lines.append((line, count, nowMs - same.lastMs))
+        for (key, var entry) in entries where entry.held > 0 {
+            guard let (line, count) = Self.releaseIfDue(&entry, nowMs: nowMs) else { continue }
+            entries[key] = entry
+            lines.append((line, count, nowMs - entry.lastMs))
         }
         return lines
     }
 
-    private static func take(_ same: inout Known, nowMs: Int) -> (Line, Int)? {
-        guard nowMs >= same.dueMs, let line = same.newest else { return nil }
-        defer { (same.newest, same.held) = (nil, 0) }
-        same.gapMs = min(2 * same.gapMs, lastGapMs)
-        same.dueMs = nowMs + same.gapMs
-        return (line, same.held)
+    private static func releaseIfDue(_ entry: inout Entry, nowMs: Int) -> (Line, Int)? {
+        guard nowMs >= entry.dueMs, let line = entry.newest else { return nil }
+        defer { (entry.newest, entry.held) = (nil, 0) }
+        entry.gapMs = min(2 * entry.gapMs, lastGapMs)
+        entry.dueMs = nowMs + entry.gapMs
+        return (line, entry.held)
     }
 }

@@ -2,27 +2,27 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// Writes lines to a descriptor from a queue of its own, so that no caller waits for whoever reads them.
+/// Writes lines to a descriptor on a background queue, so that a slow reader never blocks the caller.
 ///
-/// Lines come out whole and in order. What waits is bounded: beyond that lines are dropped, and where they are missing a line says how many.
+/// Lines are written whole and in order. The buffer is bounded: excess lines are dropped and replaced by a notice with their count.
 package final class LogWriter: Sendable {
     package static let standardError = LogWriter(STDERR_FILENO)
-    /// How long the end of the process waits for the last lines.
+    /// The time that the process waits at exit for the last lines to be written.
     package static let lastLinesMs = 1000
 
-    /// What waits to be written, in bytes.
+    /// The maximum number of buffered bytes.
     static let waitingBytesMax = 256 << 10
-    /// A pipe takes so much in one piece, whoever else writes to it.
+    /// Writes to a pipe are atomic up to this size, even with other writers.
     private static let pieceBytesMax = Int(PIPE_BUF)
 
     private struct State {
         var lines: [[UInt8]] = []
-        /// Of those lines, and of the ones being written.
+        /// The size of `lines` plus the lines that are being written.
         var bytes = 0
-        /// Dropped since the last line that says so.
+        /// The number of lines dropped since the last notice.
         var dropped = 0
         var isWriting = false
-        /// Takes lines where they would run into what somebody types; false: they are to be written here.
+        /// Prints lines without disturbing an interactive prompt. Returns false if this writer should write them itself.
         var screen: (@Sendable ([UInt8]) -> Bool)?
         var droppedLine: @Sendable (Int) -> [UInt8] = { Array("\($0) log lines were dropped: standard error was not read\n".utf8) }
 
@@ -31,7 +31,7 @@ package final class LogWriter: Sendable {
             bytes += line.count
         }
 
-        mutating func takeDropped() -> [UInt8] {
+        mutating func makeDroppedNotice() -> [UInt8] {
             defer { dropped = 0 }
             return droppedLine(dropped)
         }
@@ -43,21 +43,21 @@ package final class LogWriter: Sendable {
 
     package init(_ descriptor: Int32) { self.descriptor = descriptor }
 
-    /// How the log's lines say that some are missing.
+    /// Sets the formatter for the notice about dropped lines.
     func tellDropped(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.droppedLine = line } }
 
-    /// Somebody types on the same terminal: `screen` is offered each piece first, on the log's queue.
+    /// Shares the terminal with an interactive prompt. Each chunk is first offered to `screen`, on the log's queue.
     package func share(with screen: @escaping @Sendable ([UInt8]) -> Bool) { state.withLock { $0.screen = screen } }
 
-    /// Adds a line, line end included; never waits.
+    /// Queues a line, which must include its line ending. Never blocks.
     package func write(_ line: [UInt8]) {
         let begins = state.withLock { state in
-            // Once some are missing, more are taken when there is room for many: one notice, not one at every other line.
+            // After a drop, accept lines only once the buffer is half empty. This yields one notice and not one for every other line.
             guard state.bytes + line.count <= (state.dropped > 0 ? Self.waitingBytesMax / 2 : Self.waitingBytesMax) else {
                 state.dropped += 1
                 return false
             }
-            if state.dropped > 0 { state.add(state.takeDropped()) }
+            if state.dropped > 0 { state.add(state.makeDroppedNotice()) }
             state.add(line)
             defer { state.isWriting = true }
             return !state.isWriting
@@ -67,7 +67,7 @@ package final class LogWriter: Sendable {
 
     package func write(_ text: String) { write(Array(text.utf8)) }
 
-    /// Waits until everything so far is written, at most so long.
+    /// Waits up to `milliseconds` for all queued lines to be written.
     package func flush(milliseconds: Int = LogWriter.lastLinesMs) {
         let done = DispatchSemaphore(value: 0)
         queue.async { done.signal() }
@@ -75,20 +75,20 @@ package final class LogWriter: Sendable {
     }
 
     private func writeAll() {
-        while let lines = take() {
+        while let lines = dequeueLines() {
             var piece: [UInt8] = []
             for line in lines {
-                if piece.count + line.count > Self.pieceBytesMax { put(&piece) }
+                if piece.count + line.count > Self.pieceBytesMax { writeChunk(&piece) }
                 piece += line
             }
-            put(&piece)
+            writeChunk(&piece)
         }
     }
 
-    /// The lines that wait; nil when there are none, and then the next one begins again.
-    private func take() -> [[UInt8]]? {
+    /// Removes and returns the queued lines. Returns nil if there are none, in which case the next `write` restarts the writer.
+    private func dequeueLines() -> [[UInt8]]? {
         state.withLock { state in
-            if state.lines.isEmpty, state.dropped > 0 { state.add(state.takeDropped()) }
+            if state.lines.isEmpty, state.dropped > 0 { state.add(state.makeDroppedNotice()) }
             let lines = state.lines
             state.lines = []
             state.isWriting = !lines.isEmpty
@@ -96,8 +96,8 @@ package final class LogWriter: Sendable {
         }
     }
 
-    /// Writes it however long that takes; where it can't be written at all it is gone, as the log is.
-    private func put(_ piece: inout [UInt8]) {
+    /// Writes a chunk, blocking as long as necessary. On a write error, the chunk is discarded.
+    private func writeChunk(_ piece: inout [UInt8]) {
         let isTaken = state.withLock(\.screen)?(piece) ?? false
         var rest = isTaken ? [] : piece[...]
         while !rest.isEmpty {
@@ -105,7 +105,7 @@ package final class LogWriter: Sendable {
             if count >= 0 {
                 rest = rest.dropFirst(count)
             } else if errno == EAGAIN {
-                // Whoever shares the descriptor has made it non-blocking.
+                // Another user of the descriptor has made it non-blocking.
                 var wanted = pollfd(fd: descriptor, events: Int16(POLLOUT), revents: 0)
                 poll(&wanted, 1, -1)
             } else if errno != EINTR {

@@ -3,7 +3,7 @@ package import Logging
 import Synchronization
 import TextProtocol
 
-/// The node's log: one line an event, to standard error; `key=value` pairs or JSON.
+/// The node's log. Writes one line per event to standard error, as `key=value` pairs or JSON.
 package struct NodeLog: Sendable {
     package typealias Fields = KeyValuePairs<String, String>
 
@@ -16,10 +16,10 @@ package struct NodeLog: Sendable {
     }
 
     private let logger: Logger
-    /// Of the process's one log.
+    /// Shared by all loggers in the process.
     private static let repeats = Mutex(LogRepeats<Line>())
 
-    /// The level counts for all of the process, so that a reload changes it everywhere at once.
+    /// The level is process-wide, so that a configuration reload changes it everywhere at once.
     package init(level: Logger.Level, json: Bool) {
         logger = Logger(label: "ddbnode", factory: { _ in LineLogHandler(json: json) })
         Self.setLevel(level)
@@ -38,7 +38,7 @@ package struct NodeLog: Sendable {
     package func warning(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.warning, words(), fields) }
     package func error(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, words(), fields) }
 
-    /// The same, and what no operator may miss is on record besides, whatever the level.
+    /// Logs a message and also adds it to the audit log, regardless of the log level.
     package func record(_ words: String, _ fields: Fields = [:], as weight: Weight = .notice, isAnybodys: Bool = false) {
         switch weight {
         case .notice: notice(words, fields)
@@ -53,7 +53,7 @@ package struct NodeLog: Sendable {
         var metadata = Logger.Metadata()
         for (key, value) in fields { metadata[key] = .string(value) }
         let line = Line(level: level, words: words(), metadata: metadata)
-        // Who wants to see every step is shown every step.
+        // Debug lines are not rate-limited.
         guard level > .debug else { return write(line, 1) }
         let key = LogRepeats<Line>.key(line.words, fields.map { ($0.key, $0.value) })
         if let count = Self.repeats.withLock({ $0.came(key, line, nowMs: EventLoop.nowMs()) }) { write(line, count) }
@@ -66,19 +66,19 @@ package struct NodeLog: Sendable {
         logger.log(level: line.level, "\(line.words)", metadata: metadata)
     }
 
-    /// Writes what was held back since it repeats an earlier line, once it is due; to be called about once a second.
+    /// Writes the summaries of suppressed lines that are due. Call about once per second.
     package func tellRepeats() {
         for (line, count, agoMs) in Self.repeats.withLock({ $0.due(nowMs: EventLoop.nowMs()) }) { write(line, count, agoMs: agoMs) }
     }
 }
 
-/// Makes a line of each event, for the writer of standard error.
+/// Formats each event as a line and passes it to the standard error writer.
 package struct LineLogHandler: LogHandler {
     static let level = Atomic<Int>(0)
 
     package let json: Bool
     package var metadata: Logger.Metadata = [:]
-    /// The process-wide level decides; this one lets everything pass.
+    /// Passes every level, because the process-wide level does the filtering.
     package var logLevel: Logger.Level = .trace
 
     init(json: Bool) { self.json = json }
@@ -110,7 +110,7 @@ package struct LineLogHandler: LogHandler {
         "{" + all.map { escaped($0.0) + ":" + escaped($0.1) }.joined(separator: ",") + "}"
     }
 
-    /// Bare where nothing in it needs quotes.
+    /// Quotes and escapes the text only if necessary.
     private static func quoted(_ text: String) -> String {
         let bare = !text.isEmpty && text.utf8.allSatisfy { $0 > 0x20 && $0 != 0x22 && $0 != 0x3d && $0 != 0x7f }
         return bare ? text : escaped(text)

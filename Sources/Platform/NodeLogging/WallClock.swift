@@ -1,16 +1,16 @@
 import CSystem
 import Glibc
 
-/// The time of day: for people and for other nodes, never for measuring, since it may be set by any time at any moment.
+/// The wall clock, for display and for other nodes. Never measure intervals with it, because it can jump by any amount at any time.
 package enum WallClock {
-    /// Milliseconds since 1970.
+    /// Milliseconds since the Unix epoch.
     package static func milliseconds() -> UInt64 {
         var now = timespec()
         clock_gettime(CLOCK_REALTIME, &now)
         return UInt64(now.tv_sec) * 1000 + UInt64(now.tv_nsec) / 1_000_000
     }
 
-    /// `2026-01-31T12:34:56.789Z`.
+    /// The current UTC time in the format `2026-01-31T12:34:56.789Z`.
     package static func text() -> String {
         let now = milliseconds()
         var seconds = time_t(now / 1000)
