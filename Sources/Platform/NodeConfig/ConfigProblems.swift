@@ -1,14 +1,14 @@
-/// One thing that is wrong with a configuration.
+/// One error in a configuration.
 package struct Problem: Sendable, Hashable, CustomStringConvertible {
-    /// The file, as it was named; nil for flags and for what was given nowhere.
+    /// The file path as given. Nil for command-line flags and for missing settings.
     package let source: String?
-    /// Where in the file, from 1; nil where no one line is to blame.
+    /// The 1-based line number, or nil if the error has no single line.
     package let line: Int?
-    /// Where in the line, in characters from 1.
+    /// The 1-based column, in characters.
     package let column: Int?
-    /// The path of the key (`limits.lineBytes`) or the flag (`--listen`); nil where the file as a whole is wrong.
+    /// The key path (`limits.lineBytes`) or flag (`--listen`). Nil if the error concerns the file as a whole.
     package let key: String?
-    /// What is wrong, and what to do.
+    /// Describes the error and how to fix it.
     package let message: String
 
     init(source: String? = nil, place: Place? = nil, key: String? = nil, message: String) {
@@ -19,16 +19,16 @@ package struct Problem: Sendable, Hashable, CustomStringConvertible {
         self.message = message
     }
 
-    /// `node.json:12: limits.lineBytes: must be 1024 to 1073741824, is "many"`; without a key, the column follows the line.
+    /// For example, `node.json:12: limits.lineBytes: must be 1024 to 1073741824, is "many"`. The column is included only if there is no key.
     package var description: String {
         let place = [source, line.map(String.init), key == nil ? column.map(String.init) : nil].compactMap(\.self).joined(separator: ":")
         return [place.isEmpty ? nil : place, key, message].compactMap(\.self).joined(separator: ": ")
     }
 }
 
-/// All that is wrong with a configuration, in the order of the file; never empty.
+/// All errors in a configuration, in file order. Never empty.
 package struct ConfigProblems: Error, Sendable, Equatable, CustomStringConvertible {
-    /// The most that are listed; a count stands for the others.
+    /// The maximum number of errors listed. The rest are only counted.
     package static let listedMax = 100
 
     package let problems: [Problem]
@@ -39,7 +39,7 @@ package struct ConfigProblems: Error, Sendable, Equatable, CustomStringConvertib
         }.map(\.element)
     }
 
-    /// A problem a line, without a line break at the end.
+    /// One error per line, without a trailing newline.
     package var description: String {
         let listed = problems.prefix(Self.listedMax).map(\.description)
         let others = problems.count - listed.count

@@ -1,5 +1,5 @@
 extension ValueForm<[DatabaseOption]> {
-    /// `{"innodb_buffer_pool_size": "1G", …}`: options of mariadbd that the node doesn't own.
+    /// An object of mariadbd options that the node does not manage itself, such as `{"innodb_buffer_pool_size": "1G"}`.
     static var databaseOptions: Self {
         Self(
             words: "an object of mariadbd options, up to \(optionsMax)",

@@ -1,16 +1,16 @@
 import Glibc
 import SystemIO
 
-/// A whole small file, and whether only its owner may open it.
+/// The contents of a small file, with the results of its permission and ownership checks.
 struct FileContent {
     struct Failure: Error {
-        /// To stand after the file's name: `cannot be read: No such file or directory`.
+        /// The text that follows the file name in a message, such as `cannot be read: No such file or directory`.
         let words: String
     }
 
     let bytes: [UInt8]
     let isOpenToOthers: Bool
-    /// It belongs neither to the user of this process nor to root.
+    /// Whether the file's owner is neither this process's user nor root.
     let isOthers: Bool
 
     static func read(_ path: String, bytesMax: Int) throws(Failure) -> FileContent {

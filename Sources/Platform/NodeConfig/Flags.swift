@@ -1,4 +1,4 @@
-/// The settings that the command line gives, as typed: they are checked like those of the file, and win over them.
+/// The unparsed settings from the command line. They are validated like those in the file, and override them.
 package struct Flags: Sendable, Equatable {
     /// `--role`
     package var role: String?
@@ -19,6 +19,5 @@ package struct Flags: Sendable, Equatable {
     /// `--log-format`
     package var logFormat: String?
 
-    /// No flag given.
     package init() {}
 }

@@ -1,6 +1,6 @@
-/// A JSON object of plain values.
+/// Parses a JSON object that has only scalar values.
 package enum FlatJSON {
-    /// Its members as texts, without those that are null; nil where it is no such object.
+    /// Returns the non-null members as strings, or nil if the input is not such an object.
     package static func members(of bytes: [UInt8]) -> [String: String]? {
         let (value, problems) = JSONReader.read(bytes)
         guard problems.isEmpty, case .object(let members)? = value?.content else { return nil }

@@ -1,9 +1,9 @@
-/// A position in the bytes of a JSON file, and the reading of what has no parts: blanks, strings, numbers, literals.
+/// A lexer for JSON. Tracks the position in the input and scans whitespace, strings, numbers and literals.
 struct JSONCursor {
     private let bytes: [UInt8]
     private var index = 0
     private(set) var place = Place(line: 1, column: 1)
-    /// What was refused and stepped over.
+    /// The recoverable errors found so far.
     private(set) var problems: [JSONProblem] = []
 
     /// The bytes must be valid UTF-8.
@@ -11,7 +11,7 @@ struct JSONCursor {
 
     var peek: UInt8? { index < bytes.count ? bytes[index] : nil }
 
-    /// What stands here, for "expected …, found …".
+    /// A description of the current token, for "expected …, found …" messages.
     var found: String {
         guard index < bytes.count else { return "the end of the file" }
         let end = bytes[index...].firstIndex { Self.isBlank($0) || Self.isPunctuation($0) } ?? bytes.count
@@ -24,14 +24,14 @@ struct JSONCursor {
 
     func starts(with prefix: [UInt8]) -> Bool { bytes[index...].starts(with: prefix) }
 
-    /// Steps over the byte that stands here, if there is one.
+    /// Consumes the current byte, if there is one.
     mutating func advance() {
         guard let byte = peek else { return }
         index += 1
         if byte == UInt8(ascii: "\n") {
             place = Place(line: place.line + 1, column: 1)
         } else if peek.map({ $0 & 0xC0 != 0x80 }) ?? true {
-            // The bytes after a character's first are no column of their own.
+            // UTF-8 continuation bytes do not advance the column.
             place.column += 1
         }
     }
@@ -40,14 +40,14 @@ struct JSONCursor {
         for _ in 0..<count { advance() }
     }
 
-    /// Steps over `scalar`, when it stands here.
+    /// Consumes `scalar` if it is the current character.
     mutating func skip(_ scalar: Unicode.Scalar) -> Bool {
         guard peek == UInt8(ascii: scalar) else { return false }
         advance()
         return true
     }
 
-    /// Steps over blanks and line breaks, and notes comments.
+    /// Skips whitespace and comments, recording each comment as an error.
     mutating func skipBlank() throws(JSONProblem) {
         while let byte = peek {
             switch byte {
@@ -84,7 +84,7 @@ struct JSONCursor {
         throw problem("expected a value, found \(found) (text stands in double quotes)")
     }
 
-    /// The number as written.
+    /// Scans a number and returns its source text.
     mutating func number() throws(JSONProblem) -> String {
         let start = index
         let end = bytes[index...].firstIndex { Self.isBlank($0) || Self.isPunctuation($0) } ?? bytes.count
@@ -94,7 +94,7 @@ struct JSONCursor {
         return text
     }
 
-    /// The string that opens here, its escapes resolved.
+    /// Scans the string at the current position and returns it unescaped.
     mutating func string() throws(JSONProblem) -> String {
         let start = place
         var out: [UInt8] = []
@@ -139,7 +139,7 @@ struct JSONCursor {
         }
     }
 
-    /// What follows `\u`: one UTF-16 unit, or two that make a pair.
+    /// Scans the text after `\u`: one UTF-16 code unit or a surrogate pair.
     private mutating func unicodeEscape() -> Unicode.Scalar? {
         guard let first = hexDigits() else { return nil }
         guard UTF16.isLeadSurrogate(first) else { return Unicode.Scalar(first) }

@@ -1,22 +1,22 @@
-/// What is wrong with the text of a JSON file, and where.
+/// A JSON syntax error and its location.
 struct JSONProblem: Error, Equatable {
     let place: Place
     let message: String
 }
 
-/// A strict JSON reader (RFC 8259) that keeps the place of every key and value.
+/// A strict JSON parser (RFC 8259) that records the location of every key and value.
 ///
-/// What people write out of habit (comments, a comma after the last member, a key twice) is refused and stepped over, so that
-/// all of it is reported at once; any other mistake ends the reading, as nothing after it can be trusted.
+/// Common mistakes (comments, trailing commas, duplicate keys) are recorded and skipped, so that all are reported together. Any other error
+/// stops parsing, because the remaining input cannot be interpreted reliably.
 struct JSONReader {
-    /// The most bytes of a file.
+    /// The maximum file size in bytes.
     static let bytesMax = 1 << 20
-    /// The most objects and lists within each other.
+    /// The maximum nesting depth of objects and arrays.
     static let depthMax = 32
 
     var cursor: JSONCursor
 
-    /// The value, unless a mistake ended the reading, and all that is wrong.
+    /// Returns the parsed value, which is nil after a fatal error, and all errors found.
     static func read(_ bytes: [UInt8]) -> (value: JSONValue?, problems: [JSONProblem]) {
         let misencoded = invalidUTF8(in: bytes)
         guard misencoded.isEmpty else { return (nil, misencoded) }
@@ -31,7 +31,7 @@ struct JSONReader {
         }
     }
 
-    /// Every line that is not UTF-8.
+    /// Returns an error for each line that is not valid UTF-8.
     private static func invalidUTF8(in bytes: [UInt8]) -> [JSONProblem] {
         guard String(validating: bytes, as: UTF8.self) == nil else { return [] }
         return bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false).enumerated().compactMap { offset, line in
@@ -97,7 +97,7 @@ struct JSONReader {
         return elements
     }
 
-    /// Reads from the opening bracket to the closing one, `item` for each item between the commas.
+    /// Parses a bracketed, comma-separated list, calling `item` for each element.
     private mutating func list(
         closedBy close: Unicode.Scalar, depth: Int, item: (inout JSONReader) throws(JSONProblem) -> Void
     ) throws(JSONProblem) {

@@ -1,16 +1,16 @@
-/// A spot in a text file, as editors count: the first line and the first character are 1.
+/// A location in a text file. Lines and columns start at 1.
 struct Place: Hashable, Sendable {
     var line: Int
-    /// In characters (Unicode scalars), not bytes.
+    /// Counted in Unicode scalars, not bytes.
     var column: Int
 }
 
-/// A JSON value that knows where it was written.
+/// A JSON value and its source location.
 struct JSONValue: Sendable {
     enum Content: Sendable {
         case null
         case bool(Bool)
-        /// As written: what it is read as (whole, decimal) is for the reader of the setting to say.
+        /// The source text of the number. Each setting decides whether to parse it as an integer or a decimal.
         case number(String)
         case string(String)
         case array([JSONValue])
@@ -29,7 +29,7 @@ struct JSONMember: Sendable {
 }
 
 extension JSONValue.Content {
-    /// The value for a sentence such as `must be a number, is "many"`: on one line, and never long.
+    /// A short, single-line rendering for messages such as `must be a number, is "many"`.
     var shown: String {
         switch self {
         case .null: "null"
@@ -44,7 +44,7 @@ extension JSONValue.Content {
 
 private let quotedCharactersMax = 60
 
-/// `text` in double quotes, cut after 60 characters, with what a terminal would obey written as `\u{…}`.
+/// Returns `text` in double quotes, truncated to 60 characters, with non-printable characters escaped as `\u{…}`.
 func quoted(_ text: some StringProtocol) -> String {
     var out = "\""
     for scalar in text.unicodeScalars.prefix(quotedCharactersMax) {

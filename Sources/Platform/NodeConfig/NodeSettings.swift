@@ -1,29 +1,28 @@
 package import ClusterModel
 
-/// Everything that can be set of a node, checked and with the defaults filled in.
+/// A node's validated settings, with defaults applied.
 ///
-/// `SettingKey.all` is the list of the keys: their names in the file, ranges, meaning. The defaults stand here.
+/// This file defines the defaults. `SettingKey.all` defines each key's name, valid values and meaning.
 package struct NodeSettings: Sendable, Equatable {
-    /// Whether the node takes writes, follows the one that does, or only votes.
     package var role = NodeKind.master
-    /// Nil for a slave or witness that is given its number by its master.
+    /// Nil if the master is to assign the ID.
     package var id: NodeID?
-    /// Where clients and other nodes connect; nil for a slave or witness: the first free port of 127.0.0.1 after 7001. Port 0: any free one.
+    /// The address for clients and other nodes. If nil, a slave or witness uses the first free port after 7001 on 127.0.0.1. Port 0 selects
+    /// any free port.
     package var listen: NodeAddress?
-    /// What others are told to connect to; nil: `listen`. Never nil when `listen` names every interface.
+    /// The address announced to clients and other nodes. Nil means `listen`. Required if `listen` is a wildcard address.
     package var advertise: NodeAddress?
     package var mysql = MySQLSettings()
     package var http = HTTPSettings()
-    /// The master to follow; given for a slave and a witness, nil for a master.
+    /// The master's address. Required for a slave or witness, and nil for a master.
     package var master: NodeAddress?
-    /// The node's folder; nil: `./ddbnode-data/node-<port>`.
+    /// The data directory. Nil means `./ddbnode-data/node-<port>`.
     package var data: String?
     package var cluster = ClusterSettings()
     package var tls = TLSSettings()
-    /// How clients show who they are.
     package var authentication = Authentication.none
     package var database = DatabaseSettings()
-    /// Threads that serve clients; nil: by the machine's cores, see `clientLoops`.
+    /// The number of threads that serve clients. If nil, `clientLoops` derives it from the number of cores.
     package var loops: Int?
     package var pool = PoolSettings()
     package var limits = LimitSettings()
@@ -35,13 +34,13 @@ package struct NodeSettings: Sendable, Equatable {
     package var shutdown = ShutdownSettings()
     package var log = LogSettings()
     package var events = EventSettings()
-    /// What is allowed but should be known: sentences for the log, in the form of `Problem.description`.
+    /// Warnings to log about valid but questionable settings, formatted like `Problem.description`.
     package var warnings: [String] = []
 
-    /// What holds for all roles; `id` and `listen` are left open.
+    /// Creates the defaults that all roles share, leaving `id` and `listen` unset.
     init() {}
 
-    /// The defaults of `role`.
+    /// Creates the default settings for `role`.
     package init(role: NodeKind) {
         self.role = role
         fillRoleDefaults()
@@ -57,21 +56,21 @@ package struct NodeSettings: Sendable, Equatable {
     }
 }
 
-/// Where clients connect that speak MariaDB's own protocol.
+/// Settings for the MySQL protocol listener.
 package struct MySQLSettings: Sendable, Equatable {
     package var listen = Listening.automatic
-    /// A Unix socket besides.
+    /// The path of an additional Unix socket.
     package var socket: String?
-    /// What clients are told to connect to; nil: the first address of `listen`.
+    /// The address announced to clients. Nil means the first address of `listen`.
     package var advertise: NodeAddress?
-    /// A client that asks for it may send several statements in one request.
+    /// Whether clients may enable multi-statement requests.
     package var multiStatements = true
 
-    /// From `listen` to the port for them on loopback, where nothing else is said.
+    /// The offset from the node's port to the default MySQL port on loopback.
     package static let portOffset: UInt16 = 100
 }
 
-/// Where load balancers, Prometheus and browsers connect.
+/// Settings for the HTTP listener, which serves load balancers, Prometheus and browsers.
 package struct HTTPSettings: Sendable, Equatable {
     package var listen = Listening.automatic
     /// The labels that a probe's `tag_…` parameters are compared with.
@@ -80,34 +79,34 @@ package struct HTTPSettings: Sendable, Equatable {
     package static let portOffset: UInt16 = 200
 }
 
-/// What is run for each thing that is put on record.
+/// Settings for the hook that runs on audit events.
 package struct EventSettings: Sendable, Equatable {
-    /// A program and its arguments; empty: nothing.
+    /// The program and its arguments. Empty disables the hook.
     package var command: [String] = []
     package var timeoutMs = 10_000
 }
 
 package enum Listening: Sendable, Equatable {
-    /// On loopback, at the node's port and the protocol's `portOffset`.
+    /// Listens on loopback, at the node's port plus the protocol's `portOffset`.
     case automatic
     case off
     case addresses([NodeAddress])
 }
 
-/// What nodes want of each other's connections where they have a secret.
+/// The TLS policy for connections between nodes that have a cluster secret.
 package enum NodeEncryption: String, Sendable, CaseIterable {
-    /// TLS, by which both show that they know the secret.
+    /// Requires TLS, authenticated on both sides by the secret.
     case require
-    /// The same, but nodes of earlier versions, which have none, are taken as they are.
+    /// Like `require`, but also accepts nodes of earlier versions that do not support TLS.
     case prefer
 }
 
-/// Whether clients come by TLS.
+/// The TLS policy for client connections.
 package enum ClientEncryption: String, Sendable, CaseIterable {
     case off
-    /// Those that ask for it.
+    /// Uses TLS if the client requests it.
     case prefer
-    /// All but those that come by a Unix socket.
+    /// Requires TLS, except on Unix sockets.
     case require
 }
 
@@ -119,82 +118,81 @@ package enum TLSVersion: String, Sendable, CaseIterable {
 package struct TLSSettings: Sendable, Equatable {
     package var nodes = NodeEncryption.require
     package var clients = ClientEncryption.prefer
-    /// PEM files; nil: the node's own certificate, made at its first start.
+    /// The PEM files of the certificate and key. If nil, the node uses the certificate that it generated at its first start.
     package var certificate: String?
     package var key: String?
-    /// What vouches for clients' certificates, and what was taken back of those; nil: clients are asked for none.
+    /// The CA certificates and the revocation list for client certificates. Without CAs, the node requests no client certificates.
     package var authorities: String?
     package var revocations: String?
-    /// Whom certificates name that are an operator's.
+    /// The certificate names that identify operators.
     package var operators: [String] = []
     package var version = TLSVersion.tls12
     package var ciphers: String?
     package var groups: String?
 
-    /// Byte by byte: an authority may give a name that merely looks alike to somebody else.
+    /// Compares bytes and not Unicode equivalence, because a CA may issue a lookalike name to a different subject.
     package func isOperator(_ name: String) -> Bool { operators.contains { $0.utf8.elementsEqual(name.utf8) } }
 }
 
-/// What makes nodes one cluster.
+/// The name and secret that the nodes of a cluster share.
 package struct ClusterSettings: Sendable, Equatable {
-    /// 1 to 64 letters, digits, `_`, `.` or `-`: nodes of another name are refused.
+    /// 1 to 64 letters, digits, `_`, `.` or `-`. Nodes with a different cluster name are rejected.
     package var name = "ddb"
-    /// What nodes prove to each other that they know, 16 to 1024 bytes, from `secretFile` where that is given; nil: nothing is proved.
+    /// The secret with which nodes authenticate each other: 16 to 1024 bytes, read from `secretFile` if that is set. Nil disables authentication.
     package var secret: Secret?
-    /// Where the secret was read from, or is to be made at the start: then `secret` is nil.
+    /// The path of the secret file. If the file is still to be created at startup, `secret` is nil.
     package var secretFile: String?
-    /// What others may still know it as, while it is being changed.
+    /// The previous secret, which other nodes may still use during rotation.
     package var formerSecretFile: SecretInFile?
 }
 
 package struct SecretInFile: Sendable, Equatable {
     package let path: String
-    /// What the file held.
+    /// The contents of the file.
     package var secret: Secret?
 }
 
-/// How clients show who they are.
+/// The authentication mode for clients.
 package enum Authentication: String, Sendable, CaseIterable {
-    /// Whoever can connect runs SQL as the node's client account.
+    /// Any client that can connect runs SQL as the node's client account.
     case none
-    /// `.auth user password` against MariaDB's accounts comes first.
+    /// Clients must first log in to a MariaDB account, with `.auth user password`.
     case accounts
 }
 
-/// Which MariaDB the node works on.
+/// Settings for the node's MariaDB server.
 package struct DatabaseSettings: Sendable, Equatable {
     package var mode = DatabaseMode.private
-    /// mariadbd; nil: looked for. Private mode only, as the next two.
+    /// The path of mariadbd, or nil to search for it. This and the next two settings apply only in private mode.
     package var program: String?
-    /// mariadb-install-db; nil: looked for.
+    /// The path of mariadb-install-db, or nil to search for it.
     package var installProgram: String?
-    /// Further options for mariadbd, by name.
+    /// Additional mariadbd options.
     package var options: [DatabaseOption] = []
-    /// The server's Unix socket; in external mode either this or `host` is given.
+    /// The server's Unix socket. External mode requires either this or `host`.
     package var socket: String?
     package var host: String?
     package var port = 3306
-    /// The account the node works as; given in external mode.
+    /// The account that the node logs in with. Required in external mode.
     package var user: String?
-    /// That account's password, from `passwordFile` where that is given.
+    /// The account's password, read from `passwordFile` if that is set.
     package var password: Secret?
-    /// Where the password was read from.
     package var passwordFile: String?
 }
 
-/// Whose MariaDB it is.
+/// Whether the node manages its MariaDB server.
 package enum DatabaseMode: String, Sendable, CaseIterable {
-    /// The node creates it under its data folder, starts, supervises and stops it.
+    /// The node creates the database in its data directory, and starts, supervises and stops the server.
     case `private`
-    /// It is there already, and somebody else looks after it.
+    /// The server already exists and is managed externally.
     case external
 }
 
 /// An option of mariadbd, as in `--name=value`.
 package struct DatabaseOption: Sendable, Hashable {
-    /// In lower case, with `_` between words.
+    /// The name in lower case, with underscores as separators.
     package let name: String
-    /// As mariadbd reads it; `true` and `false` of the file are `ON` and `OFF`. On one line.
+    /// The single-line value as passed to mariadbd. JSON `true` and `false` become `ON` and `OFF`.
     package let value: String
 
     package init(name: String, value: String) {
@@ -203,71 +201,71 @@ package struct DatabaseOption: Sendable, Hashable {
     }
 }
 
-/// The database connections that clients' statements share.
+/// Settings for the pool of database connections that clients share.
 package struct PoolSettings: Sendable, Equatable {
     package var connectionsMax = 64
-    /// An unused connection is closed after this.
+    /// The time after which an idle connection is closed.
     package var idleMs = 60_000
 }
 
-/// What a client may ask of the node.
+/// Resource limits for clients.
 package struct LimitSettings: Sendable, Equatable {
     package var connectionsMax = 10_000
     package var lineBytes = 16 << 20
 
     package var pipelinedRequests = 1024
-    /// 0: never.
+    /// The idle timeout for clients. 0 disables it.
     package var idleMs = 0
-    /// 0: no limit.
+    /// The statement timeout. 0 disables it.
     package var statementMs = 0
     package var outputBufferBytes = 1 << 20
     package var allRequestBytes = 256 << 20
     package var allOutputBytes = 256 << 20
 
-    /// The node warns when its disk has less free space. Nil: a tenth of the disk, and at most 10 GiB.
+    /// The node warns if free disk space falls below this. Nil means a tenth of the disk, but at most 10 GiB.
     package var diskFreeBytesMin: Int?
 }
 
-/// What a client's session may do.
+/// Settings for client sessions.
 package struct SessionSettings: Sendable, Equatable {
     package var readYourWritesMs = 5000
     package var multiStatements = false
-    /// Master only.
+    /// Whether statements may access the server's files. Valid only on a master.
     package var files = false
 }
 
-/// How a slave follows its master.
+/// Settings for replication from the master to slaves.
 package struct ReplicationSettings: Sendable, Equatable {
     package var acks = CommitAcks.automatic
-    /// How long a client waits for them before it is told that the outcome is not known.
+    /// The time that a commit waits for acknowledgements before its outcome is reported as unknown.
     package var ackTimeoutMs = 10_000
     package var heartbeatMs = 1000
-    /// More than twice `heartbeatMs`.
+    /// Must be more than twice `heartbeatMs`.
     package var peerTimeoutMs = 10_000
     package var journalSegmentBytes = 64 << 20
-    /// At least twice `journalSegmentBytes`.
+    /// Must be at least twice `journalSegmentBytes`.
     package var journalBytesMax = 10 << 30
     package var sendBufferBytes = 4 << 20
-    /// Of a private database's binlog.
+    /// The size limit of a private database's binlog.
     package var binlogBytesMax = 8 << 30
     package var binlogKeepMs = 3_600_000
     package var compression = false
-    /// An empty slave replays up to so many transactions; beyond it takes a copy.
+    /// An empty slave replays at most this many transactions. If there are more, it loads a snapshot.
     package var snapshotAfterTransactions = 10_000
 }
 
-/// Which nodes must hold a commit on disk before anybody sees it and its client hears of it.
+/// The nodes that must store a commit on disk before it becomes visible and is acknowledged to the client.
 package enum CommitAcks: Sendable, Equatable {
-    /// The majority in a cluster of three nodes or more, else no slave.
+    /// A majority if the cluster has at least three nodes, and otherwise only the master.
     case automatic
-    /// So many slaves; 0: the master alone.
+    /// The given number of slaves. 0 means only the master.
     case slaves(Int)
-    /// More than half of the nodes, the master counted.
+    /// More than half of the nodes, including the master.
     case majority
 
     package static let slavesMax = 16
 
-    /// How many nodes must hold a commit in a cluster of `voters` nodes, the master counted; 1: it waits for no slave.
+    /// Returns the number of nodes, including the master, that must store a commit in a cluster of `voters` nodes.
     package func copies(voters: Int) -> Int {
         switch self {
         case .automatic: voters >= 3 ? voters / 2 + 1 : 1
@@ -277,65 +275,64 @@ package enum CommitAcks: Sendable, Equatable {
     }
 }
 
-/// What happens when the master is gone.
+/// Settings for failure detection and failover.
 package struct FailoverSettings: Sendable, Equatable {
     package var mode = FailoverMode.automatic
-    /// How long a master may be silent, and may hear no majority.
+    /// The maximum time that slaves go without contact from the master, and the master without contact from a majority.
     package var electionTimeoutMs = 1000
     package var clientWaitMs = 5000
     package var mayLoseWrites = false
-    /// 0: a master's database may be silent for ever.
+    /// The time that a master's database may be unresponsive. 0 disables the timeout.
     package var databaseTimeoutMs = 5000
 
-    /// After so long without an answer a database does not work; nil: never.
+    /// The time after which an unresponsive database counts as failed, or nil if there is no timeout.
     package var silentDatabaseMs: Int? { databaseTimeoutMs > 0 ? databaseTimeoutMs : nil }
 }
 
-/// Who chooses the next master.
+/// The method of choosing a new master.
 package enum FailoverMode: String, Sendable, CaseIterable {
-    /// The nodes, by majority.
+    /// The nodes elect one by majority.
     case automatic
-    /// An operator, by `.promote`.
+    /// An operator promotes one with `.promote`.
     case manual
 }
 
-/// What is kept of the ids that clients give their transactions.
+/// Retention settings for the outcomes of transactions that have client-chosen IDs.
 package struct OutcomeSettings: Sendable, Equatable {
     package var keepMs = 86_400_000
 }
 
-/// How nodes are compared.
+/// Settings for the consistency check (`.verify`).
 package struct VerifySettings: Sendable, Equatable {
-    /// While a snapshot is open, its database keeps all that was changed since.
+    /// The maximum lifetime of a read view. While one is open, the database retains all row versions changed since it began.
     package var snapshotMs = 600_000
 }
 
-/// How the node stops.
+/// Settings for graceful shutdown.
 package struct ShutdownSettings: Sendable, Equatable {
     package var drainMs = 10_000
 }
 
-/// What the node writes to standard error.
+/// Settings for the node's logs.
 package struct LogSettings: Sendable, Equatable {
     package var level = LogLevel.notice
     package var format = LogFormat.text
-    /// What is kept of the audit log, in bytes.
+    /// The maximum size of the audit log, in bytes.
     package var auditBytesMax = 64 << 20
-    /// A statement that takes so long is in the slow log; 0: none is.
+    /// The duration from which a statement is written to the slow log. 0 disables the slow log.
     package var slowMs = 1000
 }
 
-/// From the most talkative to the least.
+/// Log levels, from most to least verbose.
 package enum LogLevel: String, Sendable, CaseIterable {
     case trace, debug, info, notice, warning, error, critical
 }
 
-/// The shape of a log line.
 package enum LogFormat: String, Sendable, CaseIterable {
     case text, json
 }
 
 extension NodeSettings {
-    /// How many loops serve clients: one for every core but one, one at least, where nobody says otherwise.
+    /// Returns the number of event loops that serve clients. The default is one less than the number of cores, but at least one.
     package func clientLoops(cores: Int) -> Int { loops ?? max(1, cores - 1) }
 }

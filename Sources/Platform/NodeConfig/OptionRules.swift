@@ -18,7 +18,7 @@ package enum OptionRules {
     }
 
     package struct Refusal: Equatable, Sendable {
-        /// The reason, and what to do instead.
+        /// The reason for the refusal, and the alternative.
         package let advice: String
         /// False for an option that 0.1.0 accepted: `check-config` refuses it, but a node starts with a warning.
         package let preventsStart: Bool

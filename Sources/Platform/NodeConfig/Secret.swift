@@ -1,8 +1,8 @@
 import Glibc
 
-/// Bytes that must not be shown: the cluster's secret, a password. Printing one, in whatever way, gives only its length.
+/// Sensitive bytes, such as the cluster secret or a password. Every textual representation shows only the length.
 package struct Secret: Sendable, Hashable, CustomStringConvertible, CustomDebugStringConvertible, CustomReflectable {
-    /// The most bytes of a secret or password.
+    /// The maximum length of a secret or password, in bytes.
     package static let bytesMax = 1024
 
     package let bytes: [UInt8]
@@ -14,18 +14,18 @@ package struct Secret: Sendable, Hashable, CustomStringConvertible, CustomDebugS
     package var customMirror: Mirror { Mirror(self, children: []) }
 }
 
-/// A file with nothing but a secret in it, which only its owner may open.
+/// Reads a file that contains only a secret and is accessible only to its owner.
 package enum SecretFile {
-    /// Why a secret can't be taken from a file, in words.
+    /// The reason why a secret file was rejected.
     package struct Refusal: Error, Equatable, CustomStringConvertible {
         package let description: String
 
         package init(description: String) { self.description = description }
     }
 
-    /// The file's bytes without the line break at the end.
+    /// Returns the file's contents without the trailing line ending.
     ///
-    /// Refuses a file of another user, one that others than its owner may read or write, and one that is empty or longer than `Secret.bytesMax`.
+    /// Rejects a file that another user owns, that grants group or other permissions, or that is empty or longer than `Secret.bytesMax`.
     package static func read(_ path: String) throws(Refusal) -> Secret {
         let content: FileContent
         do throws(FileContent.Failure) {
@@ -36,7 +36,7 @@ package enum SecretFile {
         guard !content.isOpenToOthers else {
             throw Refusal(description: "\(quoted(path)) may be opened by others than its owner: chmod 600 it")
         }
-        // Root may look at whatever it is to be run with by another user.
+        // Root is exempt, so that it can check files intended for another user's node.
         guard !content.isOthers || geteuid() == 0 else {
             throw Refusal(description: "\(quoted(path)) belongs to another user: chown it to the one that the node runs as")
         }

@@ -1,9 +1,9 @@
 package import ClusterModel
 import Glibc
 
-/// What must hold between settings that are right each by itself.
+/// Validates the constraints between settings that are individually valid.
 ///
-/// A rule is skipped when one of its settings is wrong already: it would report the same mistake twice.
+/// A check is skipped if one of its settings is already invalid, to avoid reporting the same mistake twice.
 extension SettingsDraft {
     mutating func check() {
         checkRole()
@@ -46,7 +46,7 @@ extension SettingsDraft {
         }
     }
 
-    /// Behind this port there is nothing but MariaDB's accounts.
+    /// MariaDB's accounts are the only protection of the MySQL port.
     private mutating func checkMySQL() {
         if settings.role == .witness {
             for key in ["mysql.listen", "mysql.socket", "mysql.advertise", "mysql.multiStatements"] where isGiven(key) {
@@ -113,8 +113,8 @@ extension SettingsDraft {
         }
     }
 
-    /// Where clients log in, what speaks the nodes' protocol must prove itself, too: it can take a copy of all data. Nodes that are reached from this
-    /// machine alone share a file on it.
+    /// If clients must log in, nodes must authenticate too, because the node protocol can copy all data. Nodes that listen only on loopback
+    /// default to a shared secret file.
     private mutating func useSharedSecret() {
         guard settings.authentication == .accounts, settings.role != .witness, settings.cluster.secret == nil else { return }
         guard isSound("authentication"), isSound("cluster.secret"), isSound("cluster.secretFile"), settings.listen?.isLoopback ?? true else { return }
@@ -123,11 +123,11 @@ extension SettingsDraft {
             return refuse("authentication", "\"accounts\" needs a secret of the nodes, and this user has no home folder to keep one in: \(advice)")
         }
         settings.cluster.secretFile = path
-        // A node that starts makes what is not there yet.
+        // If the file does not exist yet, the node creates it at startup.
         if SharedSecretFile.exists(path) { settings.cluster.secret = secret(from: path, for: "authentication", bytesMin: 16) }
     }
 
-    /// What the file holds; nil, and a problem, when it isn't fit.
+    /// Reads a secret file. If it is unusable, records a problem and returns nil.
     private mutating func secret(from path: String, for key: String, bytesMin: Int) -> Secret? {
         do throws(SecretFile.Refusal) {
             let secret = try SecretFile.read(path)
@@ -146,7 +146,7 @@ extension SettingsDraft {
             for key in ["socket", "host", "port", "user", "password", "passwordFile"] where isGiven("database.\(key)") {
                 refuse("database.\(key)", "is for an external database: set database.mode to \"external\", or take this out")
             }
-            // The text protocol follows the packet limit unless it has its own.
+            // The text protocol's request limit grows with `max_allowed_packet`, unless it is set explicitly.
             if !isGiven("limits.lineBytes"), let bytes = settings.database.packetBytes {
                 settings.limits.lineBytes = max(settings.limits.lineBytes, bytes)
             }
@@ -214,7 +214,7 @@ extension SettingsDraft {
         }
     }
 
-    /// Warns when the file shows a secret to others than its owner.
+    /// Warns if the configuration file contains a secret and is accessible to other users.
     mutating func checkFile(isOpenToOthers: Bool) {
         guard isOpenToOthers else { return }
         for key in ["cluster.secret", "database.password"] where isGiven(key) {
@@ -224,6 +224,6 @@ extension SettingsDraft {
 }
 
 extension NodeAddress {
-    /// True for the addresses that stand for every interface of a machine.
+    /// Whether the address binds to all interfaces.
     package var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
 }

@@ -1,30 +1,30 @@
-/// One key of `node.json`: its place in the settings, what it may hold, and what it means.
+/// One key of `node.json`: the property that it sets, its valid values and its meaning.
 ///
-/// Reading, checking, the defaults in words, the reload rule, `check-config` and the table of the documentation all come from
-/// the one list, `SettingKey.all`.
+/// `SettingKey.all` is the single source for parsing, validation, descriptions of defaults, reload rules, `check-config` and the table in
+/// the documentation.
 package struct SettingKey: Sendable {
-    /// `limits.lineBytes`; sections are one level deep.
+    /// The key path, such as `limits.lineBytes`. Sections are not nested.
     package let path: String
-    /// What the value must be, in words.
+    /// A description of the valid values.
     package let values: String
-    /// What holds when the key is not given, in words.
+    /// A description of the default value.
     package let fallback: String
-    /// True when SIGHUP is enough for a new value, false when it takes a restart.
+    /// Whether SIGHUP applies a new value. If false, a change requires a restart.
     package let isReloadable: Bool
-    /// What it does, as a sentence.
+    /// A one-sentence description of the setting.
     package let meaning: String
-    /// The flag that wins over the file.
+    /// The command-line flag that overrides the file.
     let flag: FlagName?
 
-    /// Puts a value of the file into the settings; a number for the flags that take one.
+    /// Stores a JSON value in the settings and returns any errors. A flag's value is passed as a number if `readsNumbers` is true.
     let decode: @Sendable (JSONValue, inout NodeSettings) -> [Fault]
     let readsNumbers: Bool
-    /// The value in force, in words; never a secret.
+    /// Formats the current value for display. Never reveals a secret.
     package let shown: @Sendable (NodeSettings) -> String
     let isEqual: @Sendable (NodeSettings, NodeSettings) -> Bool
     let copy: @Sendable (NodeSettings, inout NodeSettings) -> Void
 
-    /// A flag, and where its text is found.
+    /// A flag's name and the property of `Flags` that holds its value.
     struct FlagName: Sendable {
         let name: String
         let text: any KeyPath<Flags, String?> & Sendable
@@ -35,14 +35,14 @@ package struct SettingKey: Sendable {
         }
     }
 
-    /// What is wrong with a value, or with the part of it that `part` names.
+    /// An error in a value, or in the member of it that `part` names.
     struct Fault {
         var part: String?
         let place: Place
         let message: String
     }
 
-    /// `fallback` says in words what the default is where the value itself doesn't.
+    /// `fallback` describes the default if the default value is not self-explanatory.
     init<Value>(
         _ path: String, _ member: any WritableKeyPath<NodeSettings, Value> & Sendable, _ form: ValueForm<Value>, reloadable: Bool = false,
         flag: FlagName? = nil, fallback: String? = nil, _ meaning: String
@@ -73,16 +73,16 @@ package struct SettingKey: Sendable {
 }
 
 extension NodeSettings {
-    /// The keys whose values differ: those a reload puts in force, and those that keep their old value until a restart.
+    /// Returns the keys whose values differ: `changed` lists those that a reload applies, and `fixed` those that require a restart.
     package static func reloadable(from old: NodeSettings, to new: NodeSettings) -> (changed: [String], fixed: [String]) {
         let differing = SettingKey.all.filter { !$0.isEqual(old, new) }
         return (differing.filter(\.isReloadable).map(\.path), differing.filter { !$0.isReloadable }.map(\.path))
     }
 
-    /// Puts in force what a reload can change.
+    /// Applies the reloadable settings of `new`.
     package mutating func reload(from new: NodeSettings) { for key in SettingKey.all where key.isReloadable { key.copy(new, &self) } }
 
-    /// Every key and the value in force, a line each, for people. Secrets are hidden.
+    /// A listing of every key and its current value, one per line. Secrets are hidden.
     package var summary: String {
         let width = SettingKey.all.map(\.path.count).max() ?? 0
         return SettingKey.all.map { key in

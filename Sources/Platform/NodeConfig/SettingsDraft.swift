@@ -1,31 +1,31 @@
 import ClusterModel
 
-/// Settings in the making: what was given, where, and what is wrong with it so far.
+/// Settings that are being loaded, with the origin of each value and the errors found so far.
 struct SettingsDraft {
-    /// Where a key was given.
+    /// The source of a key's value.
     private enum Origin {
         case file(Place)
         case flag(String)
     }
 
-    /// The file's name, for the problems.
+    /// The file name, for error messages.
     let source: String?
     var settings = NodeSettings()
     private(set) var problems: [Problem] = []
     private var origins: [String: Origin] = [:]
     private var refused: Set<String> = []
-    /// False when the file could not be read to its end: then nothing can be said of what is missing.
+    /// False if the file could not be parsed completely, in which case missing settings cannot be reported.
     private(set) var isWhole = true
 
     init(source: String?) { self.source = source }
 
-    /// True when the file or a flag gives `path` a value, right or wrong.
+    /// Whether the file or a flag sets `path`, even to an invalid value.
     func isGiven(_ path: String) -> Bool { origins[path] != nil }
 
-    /// True when nothing is wrong with `path` by itself: its value is right, or its default stands.
+    /// Whether no error has been recorded for `path`. True for a key that keeps its default.
     func isSound(_ path: String) -> Bool { !refused.contains(path) }
 
-    /// Notes what is wrong with `path`, where it was given.
+    /// Records an error for `path`, at the location where it was set.
     mutating func refuse(_ path: String, _ message: String) {
         refused.insert(path)
         problems.append(problem(path, message))
@@ -41,14 +41,14 @@ struct SettingsDraft {
         }
     }
 
-    /// Notes that the file can't be read at all.
+    /// Records an error that makes the whole file unusable.
     mutating func refuseFile(_ message: String) {
         isWhole = false
         problems.append(Problem(source: source, message: message))
     }
 }
 
-// MARK: Taking the file and the flags
+// MARK: Applying the file and the flags
 
 extension SettingsDraft {
     mutating func take(file bytes: [UInt8]) {
@@ -92,7 +92,7 @@ extension SettingsDraft {
 
     private func unknown(_ path: String, isTop: Bool) -> String {
         if isTop, Self.keys[path] != nil { return "unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}" }
-        // A suggestion takes a while: none where so much is wrong that it isn't even listed.
+        // Computing a suggestion is slow, so skip it for errors that will not be listed.
         let near =
             problems.count < ConfigProblems.listedMax ? suggestion(for: path, among: SettingKey.all.map(\.path) + (isTop ? Self.sections : [])) : nil
         return near.map { "unknown key; did you mean \"\($0)\"?" } ?? "unknown key; Docs/Configuration.md lists them all"
@@ -113,7 +113,7 @@ extension SettingsDraft {
     private static let sections = Set(SettingKey.all.compactMap { $0.path.firstIndex(of: ".").map($0.path.prefix(upTo:)).map(String.init) }).sorted()
 }
 
-/// A key of the file as it may be shown: as it is when it is a plain word, else in quotes.
+/// Formats a key for display, quoting it unless it is short, printable ASCII without spaces.
 private func printable(_ name: String) -> String {
     let isPlain = name.utf8.count <= 80 && name.unicodeScalars.allSatisfy { $0.isASCII && $0.value > 0x20 && $0.value != 0x7F }
     return isPlain ? name : quoted(name)

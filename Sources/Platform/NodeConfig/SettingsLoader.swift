@@ -1,7 +1,7 @@
 extension NodeSettings {
-    /// The settings of a node: flags win over the file, the file over the defaults.
+    /// Loads a node's settings. Flags override the file, and the file overrides the defaults.
     ///
-    /// `file` is read only when it is named, up to 1 MiB, as are the secrets' files that it names. All problems come at once.
+    /// Reads `file` (up to 1 MiB) if it is given, and the secret files that it refers to. Reports all errors together.
     package static func load(file: String?, flags: Flags) -> Result<NodeSettings, ConfigProblems> {
         guard let file else { return load(bytes: nil, source: nil, isOpenToOthers: false, flags: flags) }
         do throws(FileContent.Failure) {
@@ -15,7 +15,7 @@ extension NodeSettings {
         }
     }
 
-    /// The same for a file that is read already.
+    /// Loads the settings from file contents that have already been read.
     package static func load(bytes: [UInt8]?, source: String?, isOpenToOthers: Bool, flags: Flags) -> Result<NodeSettings, ConfigProblems> {
         var draft = SettingsDraft(source: source)
         if let bytes { draft.take(file: bytes) }

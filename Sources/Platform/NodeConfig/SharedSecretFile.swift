@@ -1,13 +1,13 @@
 import Glibc
 
-/// Where nodes of one user on one machine find the cluster's secret, when none is named and clients have accounts.
+/// The default secret file that one user's nodes on one machine share, if clients must log in and no secret is configured.
 package enum SharedSecretFile {
-    /// `~/.ddbnode/secret`; nil where the user has no home.
+    /// `~/.ddbnode/secret`, or nil if the user has no home directory.
     static var path: String? { home.map { $0 + "/.ddbnode/secret" } }
 
-    /// `HOME`, where that is the user's own folder, else what the system's list of users says.
+    /// `HOME` if the user owns that directory, and otherwise the home directory from the passwd database.
     private static var home: String? {
-        if let told = getenv("HOME").map({ String(cString: $0) }), told.hasPrefix("/"), isOwn(told) { return told }
+        if let value = getenv("HOME").map({ String(cString: $0) }), value.hasPrefix("/"), isOwn(value) { return value }
         guard let entry = getpwuid(geteuid()), let folder = entry.pointee.pw_dir.map({ String(cString: $0) }), folder.hasPrefix("/") else {
             return nil
         }

@@ -1,11 +1,11 @@
-/// The one of `candidates` that the key `path` was most likely meant to be: one of its own section that is spelt nearly so, or one of another that
-/// is spelt so. Nil when there is none.
+/// Returns the candidate that the unknown key `path` most likely means: a similar name in the same section, or the same name in another
+/// section. Returns nil if there is none.
 func suggestion(for path: String, among candidates: [String]) -> String? {
     guard path.utf8.count <= 80 else { return nil }
     let wanted = KeyParts(path)
     let rated = candidates.compactMap { candidate -> (String, distance: Int)? in
         let parts = KeyParts(candidate)
-        // A key in the wrong section is as near as one with a slip of the finger.
+        // A wrong section counts the same as one typo.
         if parts.name == wanted.name { return (candidate, 1) }
         return parts.section == wanted.section ? (candidate, editDistance(wanted.name, parts.name)) : nil
     }
@@ -13,7 +13,7 @@ func suggestion(for path: String, among candidates: [String]) -> String? {
     return best.0
 }
 
-/// In small letters; `section` is empty at the top.
+/// A key path's components, in lower case. `section` is empty for a top-level key.
 private struct KeyParts {
     let section: [UInt8]
     let name: [UInt8]
@@ -26,7 +26,7 @@ private struct KeyParts {
     }
 }
 
-/// How many single letters must be put in, taken out, changed or swapped with their neighbour to get from `a` to `b`.
+/// Returns the number of insertions, deletions, substitutions and adjacent transpositions that turn `a` into `b`.
 private func editDistance(_ a: [UInt8], _ b: [UInt8]) -> Int {
     var beforeLast: [Int] = []
     var last = Array(0...b.count)

@@ -1,32 +1,32 @@
 import ClusterModel
 
-/// What a setting's value must look like: how it is read from JSON and written back, and the words for both.
+/// The format of a setting's value: its JSON parser, its formatter and its description.
 struct ValueForm<Value: Equatable & Sendable>: Sendable {
     enum Reading: Sendable {
         case value(Value)
-        /// Not of this form at all.
+        /// The value does not have this format.
         case mismatch
-        /// Wrong in parts; each is told by itself.
+        /// Some members are invalid. Each is reported separately.
         case faults([Fault])
     }
 
-    /// What is wrong with a part of a value.
+    /// An error in one member of a value.
     struct Fault: Sendable {
         let name: String
         let place: Place
         let message: String
     }
 
-    /// To stand after "must be", and in the table of the documentation.
+    /// A description of the valid values, used after "must be" in errors and in the documentation.
     let words: String
     var readsNumbers = false
     let read: @Sendable (JSONValue) -> Reading
-    /// Nil for a value that is not set.
+    /// Formats a value. Returns nil if the value is unset.
     let write: @Sendable (Value) -> String?
 }
 
 extension ValueForm {
-    /// A form whose values have no parts.
+    /// Creates a format whose values are accepted or rejected as a whole.
     init(
         _ words: String, readsNumbers: Bool = false, read: @escaping @Sendable (JSONValue.Content) -> Value?,
         write: @escaping @Sendable (Value) -> String?
@@ -34,7 +34,7 @@ extension ValueForm {
         self.init(words: words, readsNumbers: readsNumbers, read: { read($0.content).map(Reading.value) ?? .mismatch }, write: write)
     }
 
-    /// The same form for a setting that may be left out.
+    /// Returns the same format for an optional setting.
     func orNone() -> ValueForm<Value?> {
         ValueForm<Value?>(
             words: words, readsNumbers: readsNumbers,
@@ -74,7 +74,7 @@ extension ValueForm<Bool> {
 }
 
 extension ValueForm<String> {
-    /// A text that all of `holds` is true of.
+    /// A string that satisfies `holds`.
     static func text(_ words: String, where holds: @escaping @Sendable (String) -> Bool) -> Self {
         Self(
             words,
@@ -85,7 +85,7 @@ extension ValueForm<String> {
             write: { $0 })
     }
 
-    /// A file or folder; relative ones start at the working directory.
+    /// A file or directory path. Relative paths are resolved against the working directory.
     static var path: Self { text("a path of 1 to 4095 bytes") { (1...4095).contains($0.utf8.count) && !$0.utf8.contains(0) } }
 }
 
@@ -136,7 +136,7 @@ extension ValueForm<NodeID> {
 }
 
 extension ValueForm<NodeAddress> {
-    /// With port 0 only where the system may choose one.
+    /// A `host:port` address. `port` includes 0 only if the system may choose the port.
     static func address(words: String, port: PartialRangeFrom<UInt16>) -> Self {
         Self(
             words,
@@ -181,7 +181,7 @@ extension ValueForm<Listening> {
 extension ValueForm<[String]> {
     private static var namesMax: Int { 100 }
 
-    /// Never shown: a webhook's address is a secret, too.
+    /// The value is never displayed, because it may contain a secret such as a webhook URL.
     static var command: Self {
         Self(
             "a line for /bin/sh, or a list of a program and its arguments",
@@ -251,7 +251,7 @@ extension ValueForm<Secret> {
 }
 
 extension ValueForm where Value: RawRepresentable & CaseIterable, Value.RawValue == String {
-    /// One of the words of an enum.
+    /// The raw value of one of the enum's cases.
     static var choice: Self {
         let names = Value.allCases.map { quoted($0.rawValue) }
         return Self(
