@@ -3,9 +3,9 @@ import Dispatch
 import Glibc
 import TextProtocol
 
-/// Talks with a node for a person or a script until there is no more to say. Blocks its thread; sets no signal handler inside a node.
+/// Runs an interactive or scripted console session. Blocks the calling thread. Installs no signal handler if it runs inside a node.
 ///
-/// Returns the exit code: 0, or 1 when a statement failed or the node could not be reached.
+/// Returns the exit code: 0 on success, or 1 if a statement failed or the node was unreachable.
 package func runConsole(_ options: ConsoleOptions) -> Int32 {
     var console = Console(options, input: 0, out: Output(1), errors: Output(2))
     return console.run()
@@ -17,22 +17,21 @@ struct Console {
     private let input: Int32
     private let out: Output
     private let errors: Output
-    /// A person types.
     private let isInteractive: Bool
 
     private var format: OutputFormat
     private var session: NodeSession?
     private var splitter = StatementSplitter()
-    /// What the prompt says the node is.
+    /// The node's role, as shown in the prompt.
     private var role = "node"
-    /// The last USE.
+    /// The last successful `USE` statement, which is repeated after a reconnect.
     private var database: [UInt8]?
     private var failures = 0
-    /// Files that run each other.
+    /// The nesting depth of `source` commands.
     private var sourceDepth = 0
     private var failuresBefore = 0
     private static let sourceDepthMax = 16
-    /// For scripts: nothing more is to be run.
+    /// Whether to stop running statements.
     private var isOver = false
 
     init(_ options: ConsoleOptions, input: Int32, out: Output, errors: Output) {
@@ -47,7 +46,7 @@ struct Console {
     mutating func run() -> Int32 {
         guard connect() else { return 1 }
         if isInteractive {
-            if options.insideNode { converse() } else { withInterrupts { $0.converse() } }
+            if options.insideNode { runInteractive() } else { withInterrupts { $0.runInteractive() } }
         } else if options.statements.isEmpty {
             runScript(from: LineInput(input))
         } else {
@@ -64,25 +63,25 @@ struct Console {
             switch input.next() {
             case .line(let line): run(splitter.add(line))
             case .tooLong:
-                complain("a line of the input is longer than \(LineInput.lineBytesMax >> 20) MiB; it and what follows was not run")
+                report("a line of the input is longer than \(LineInput.lineBytesMax >> 20) MiB; it and the remaining input were not run")
                 failures += 1
                 if sourceDepth == 0 { isOver = true }
                 return
             case .end: return run(splitter.finish().map { [$0] } ?? [])
             }
-            // Typed, `source` ends at the first error; the prompt goes on.
+            // In interactive mode, an error ends the sourced file but not the console.
             if sourceDepth > 0, failures > failuresBefore, !options.goesOn { return }
         }
     }
 
-    /// Runs the statements of a file, with what was begun before it apart.
+    /// Runs the statements in a file, with a separate splitter so that pending input is unaffected.
     private mutating func source(_ path: String) {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0, sourceDepth < Self.sourceDepthMax else {
-            let why = descriptor < 0 ? String(cString: strerror(errno)) : "\(Self.sourceDepthMax) files run each other already"
+            let why = descriptor < 0 ? String(cString: strerror(errno)) : "source commands are already nested \(Self.sourceDepthMax) deep"
             if descriptor >= 0 { close(descriptor) }
             failed()
-            return complain("\(path) can't be run: \(why)")
+            return report("\(path) can't be run: \(why)")
         }
         defer { close(descriptor) }
         let (outer, before) = (splitter, failuresBefore)
@@ -90,19 +89,19 @@ struct Console {
         sourceDepth += 1
         runScript(from: LineInput(descriptor))
         sourceDepth -= 1
-        if failures > failuresBefore, !options.goesOn { complain("the rest of \(path) was not run") }
+        if failures > failuresBefore, !options.goesOn { report("the rest of \(path) was not run") }
         (splitter, failuresBefore) = (outer, before)
     }
 
-    private mutating func converse() {
+    private mutating func runInteractive() {
         let editor = LineEditor()
         greet()
         while !isOver {
-            // The master may have changed since.
-            if !splitter.isInStatement, session != nil { askRole() }
+            // Refresh the role, because the master may have changed.
+            if !splitter.isInStatement, session != nil { refreshRole() }
             switch editor.readLine(prompt: splitter.isInStatement ? "    -> " : "\(role)> ", continues: splitter.isInStatement) {
             case .typed(let text):
-                // A statement taken from the history may have several lines.
+                // A statement recalled from the history may have several lines.
                 for line in text.split(separator: 0x0A, omittingEmptySubsequences: false) {
                     let pieces = splitter.add(line)
                     for piece in pieces { piece.text.map(editor.remember) }
@@ -112,21 +111,21 @@ struct Console {
             case .end:
                 out.write("\n")
                 out.flush()
-                guard options.insideNode, opensAgain() else { return }
+                guard options.insideNode, waitAndReopen() else { return }
             }
         }
     }
 
-    /// The node runs on in this terminal: what is typed into it must go somewhere.
-    private mutating func opensAgain() -> Bool {
+    /// Waits for Enter and then reconnects. The node keeps running in this terminal, so its input must still be consumed.
+    private mutating func waitAndReopen() -> Bool {
         session = nil
         splitter.cancel()
-        complain("The console is closed, and the node runs on. Enter opens the console again, Ctrl-C stops the node.")
+        report("The console is closed, but the node is still running. Press Enter to reopen the console, or Ctrl-C to stop the node.")
         var byte: UInt8 = 0
         while true {
             let count = read(input, &byte, 1)
             if count == 1, byte == 0x0A { break }
-            // Ctrl-D again; a terminal that is gone has no settings.
+            // EOF is either another Ctrl-D or a closed terminal. `tcgetattr` fails only for the latter.
             var terminal = termios()
             if count == 0, tcgetattr(input, &terminal) != 0 { return false }
             if count < 0, errno != EINTR { return false }
@@ -134,7 +133,7 @@ struct Console {
         return connect()
     }
 
-    /// Has Ctrl-C give up the statement that runs or the line that is typed; on an empty line it closes the console.
+    /// Runs `body` with a Ctrl-C handler that cancels the running statement or the current line, or closes the console on an empty line.
     private mutating func withInterrupts(_ body: (inout Console) -> Void) {
         signal(SIGINT, SIG_IGN)
         let interrupts = DispatchSource.makeSignalSource(signal: SIGINT, queue: .global())
@@ -150,12 +149,12 @@ struct Console {
         out.write("A statement ends with ; or \\G, .help lists the commands.\n")
         out.write(
             options.insideNode
-                ? "Ctrl-C clears the line, or stops the node where there is none.\n"
+                ? "Ctrl-C clears the line, or stops the node if the line is empty.\n"
                 : "Ctrl-C ends a statement, or clears the line; Ctrl-D or \\q closes the console.\n")
         out.flush()
     }
 
-    private func complain(_ text: String) {
+    private func report(_ text: String) {
         out.flush()
         errors.write(text + "\n")
         errors.flush()
@@ -171,7 +170,7 @@ extension Console {
             case .source(let path): source(path)
             case .tooLong:
                 failed()
-                complain("a statement is longer than \(splitter.statementBytesMax >> 20) MiB; it was not run")
+                report("a statement is longer than \(splitter.statementBytesMax >> 20) MiB; it was not run")
             case .statement(let text, let vertical): send(text, format: vertical && format != .json ? .vertical : format)
             case .command(let text): runCommand(text)
             }
@@ -179,7 +178,7 @@ extension Console {
         if out.isBroken { isOver = true }
     }
 
-    /// What follows in a script may rest on what did not come about.
+    /// Counts a failure. A script stops unless forced, because later statements may depend on the failed one.
     private mutating func failed() {
         failures += 1
         if !isInteractive, !options.goesOn { isOver = true }
@@ -190,7 +189,7 @@ extension Console {
         case ".format": setFormat(String(decoding: text.dropFirst(7).trimmed, as: UTF8.self))
         case ".sql", ".link":
             failed()
-            complain("the console does not need \(text.lowercasedWord): a statement may have as many lines as it likes")
+            report("the console does not need \(text.lowercasedWord): statements can span multiple lines")
         default: send(text, format: format)
         }
     }
@@ -198,7 +197,7 @@ extension Console {
     private mutating func setFormat(_ name: String) {
         guard let chosen = OutputFormat(rawValue: name) else {
             failed()
-            return complain("the console's formats are \(OutputFormat.allCases.map(\.rawValue).joined(separator: ", ")); write: .format table")
+            return report("the console's formats are \(OutputFormat.allCases.map(\.rawValue).joined(separator: ", ")); write: .format table")
         }
         format = chosen
         if case .lost(let reason)? = session?.setJSON(chosen == .json) { lost(reason) }
@@ -207,13 +206,13 @@ extension Console {
     private mutating func send(_ request: [UInt8], format: OutputFormat) {
         if let reason = session?.reasonGone() {
             lost(reason)
-            if isInteractive, connect() { tellNewSession() }
+            if isInteractive, connect() { reportNewSession() }
             failures += 1
-            return complain("the statement was not run; send it again")
+            return report("the statement was not run; send it again")
         }
         if session == nil {
             guard connect() else { return }
-            tellNewSession()
+            reportNewSession()
         }
         guard let session else { return }
         var outcome = NodeSession.Outcome.succeeded
@@ -225,23 +224,23 @@ extension Console {
         case .failed: failed()
         case .lost(let reason):
             lost(isCancelled ? "Ctrl-C ended the statement" : reason)
-            complain("whether the statement took effect is not known")
-            if isInteractive, connect() { tellNewSession() }
+            report("whether the statement took effect is not known")
+            if isInteractive, connect() { reportNewSession() }
         }
     }
 }
 
 // The connection.
 extension Console {
-    /// Opens the session; false when that fails, which has been told then.
+    /// Opens a session. On failure, prints the error and returns false.
     private mutating func connect() -> Bool {
-        guard reach(options.place), !options.onMaster || goToMaster() else { return false }
-        if isInteractive { askRole() }
+        guard reach(options.place), !options.onMaster || connectToMaster() else { return false }
+        if isInteractive { refreshRole() }
         if case .lost(let reason)? = session?.setJSON(format == .json) {
             lost(reason)
             return false
         }
-        // It goes on in the database that it was in.
+        // Restore the previous session's default database.
         if let database { _ = session?.ask(String(decoding: database, as: UTF8.self)) }
         return session != nil
     }
@@ -251,23 +250,23 @@ extension Console {
             session = try NodeSession.open(place, options.tls)
         } catch {
             failures += 1
-            complain("cannot connect to \(place): \(error.reason); is a node running there?")
+            report("cannot connect to \(place): \(error.reason); is a node running there?")
             return false
         }
         return authenticate()
     }
 
-    /// The node that was named knows where the master is, or is it.
-    private mutating func goToMaster() -> Bool {
+    /// Asks the connected node for the master's address and connects to it, unless the node is the master itself.
+    private mutating func connectToMaster() -> Bool {
         guard let reply = session?.ask(".role"), case .ok(let pairs) = reply else {
             failures += 1
-            complain("\(options.place) does not tell where the master is")
+            report("\(options.place) did not report the master's address")
             return false
         }
         if pairs["role"] == "master" { return true }
         guard let master = pairs["master"].flatMap({ NodeAddress($0) }) else {
             failures += 1
-            complain("there is no master now; .status on \(options.place) tells more")
+            report("there is no master now; run .status on \(options.place) for details")
             return false
         }
         return reach(.address(master))
@@ -275,24 +274,24 @@ extension Console {
 
     private mutating func authenticate() -> Bool {
         guard let user = options.user else { return true }
-        let password = options.password ?? (isInteractive ? askPassword(of: user) : "")
+        let password = options.password ?? (isInteractive ? promptForPassword(of: user) : "")
         switch session?.ask(".auth \(user) \(password)") {
         case .ok?: return true
         case .some(let reply):
             (session, isOver) = (nil, true)
             failures += 1
-            complain("\(options.place) does not let \(user) in: \(Self.message(of: reply) ?? "it gave no reason")")
+            report("\(options.place) rejected the login of \(user): \(Self.message(of: reply) ?? "it gave no reason")")
         case nil: lost("the node closed it")
         }
         return false
     }
 
-    private func askPassword(of user: String) -> String {
-        getpass("Password of \(user): ").map { String(cString: $0) } ?? ""
+    private func promptForPassword(of user: String) -> String {
+        getpass("Password for \(user): ").map { String(cString: $0) } ?? ""
     }
 
-    /// `.ping` is answered whoever asks, and tells the role too.
-    private mutating func askRole() {
+    /// Updates `role` with `.ping`, which requires no authentication.
+    private mutating func refreshRole() {
         guard let session, !session.isJSON || self.session?.setJSON(false) == .succeeded else { return }
         switch self.session?.ask(".ping") {
         case .ok(let pairs)?: role = pairs["role"] ?? "node"
@@ -311,18 +310,18 @@ extension Console {
         session = nil
         role = "not connected"
         failures += 1
-        // What follows in a script may rest on what came before, on a session that is gone.
+        // A script stops, because later statements may depend on the lost session's state.
         isOver = !isInteractive
-        complain("the connection to \(options.place) is lost: \(reason)")
+        report("the connection to \(options.place) is lost: \(reason)")
     }
 
-    private func tellNewSession() {
-        complain("connected again; the session is new: transactions, variables, locks and temporary tables of the old one are gone")
+    private func reportNewSession() {
+        report("reconnected with a new session: the previous session's transactions, variables, locks and temporary tables are lost")
     }
 }
 
 extension StatementSplitter.Piece {
-    /// As it goes into the history.
+    /// The text to store in the history.
     fileprivate var text: [UInt8]? {
         switch self {
         case .statement(let text, let vertical): text + Array((vertical ? "\\G" : ";").utf8)

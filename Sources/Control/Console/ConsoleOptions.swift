@@ -1,24 +1,24 @@
 package import ClusterModel
 
-/// What the console is to do.
+/// The options of a console session.
 package struct ConsoleOptions: Sendable {
-    /// The node to talk to.
+    /// The node to connect to.
     package var place: NodePlace
-    /// Run these and end; each may hold several statements. Where there are none, they are read from the standard input.
+    /// The SQL to run before exiting. Each element may contain several statements. If empty, statements are read from standard input.
     package var statements: [String]
-    /// Nil: a table for a terminal, `tsv` for anything else.
+    /// If nil, the format is `table` on a terminal and `tsv` otherwise.
     package var format: OutputFormat?
-    /// Who to say we are, where the node asks for it.
+    /// The account to log in as.
     package var user: String?
-    /// Nil with a user: asked for at the terminal, empty without one.
+    /// If nil and `user` is set, an interactive console prompts for the password, and a script uses an empty one.
     package var password: String?
-    /// Nil: nothing is encrypted.
+    /// Nil disables TLS.
     package var tls: ConsoleTLS?
-    /// Goes on after a statement that failed, where nobody types.
+    /// Whether a script continues after a failed statement.
     package var goesOn: Bool
-    /// Goes on to the master, whichever node `place` is.
+    /// Whether to reconnect to the master if `place` is another node.
     package var onMaster = false
-    /// The console shares its process and its terminal with the node it talks to.
+    /// Whether the console runs in the node's own process and shares its terminal.
     package var insideNode: Bool
 
     package init(
@@ -35,14 +35,14 @@ package struct ConsoleOptions: Sendable {
     }
 }
 
-/// How the console shows results.
+/// The console's output format for results.
 package enum OutputFormat: String, CaseIterable, Sendable {
-    /// Aligned columns in a frame.
+    /// Aligned columns with borders.
     case table
-    /// A line a row, tabs between the columns, escaped as the protocol does.
+    /// One line per row, with tab-separated values escaped as in the protocol.
     case tsv
-    /// The node's replies in JSON, a line each.
+    /// The node's JSON replies, one per line.
     case json
-    /// A line a value, each row under a title.
+    /// One line per value, with a header for each row.
     case vertical
 }

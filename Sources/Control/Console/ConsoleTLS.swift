@@ -1,13 +1,13 @@
 import EventLoop
 package import TLS
 
-/// How a console reaches a node by TLS.
+/// The TLS settings for a console's connection to a node.
 package struct ConsoleTLS: Sendable {
-    /// Certificates that vouch for the node's, as PEM, which must name the host that is asked for; nil: it is encrypted, whoever is there.
+    /// The PEM CA certificates that verify the node's certificate, which must match the host name. If nil, the node is not authenticated.
     package var authorities: [UInt8]?
-    /// Who this side is; nil: it shows nothing.
+    /// The client certificate and key, if any.
     package var identity: TLSIdentity?
-    /// The cluster's, by which both sides know each other, without certificates.
+    /// The cluster secret, which authenticates both sides without certificates.
     package var secret: [UInt8]?
 
     package init() {}

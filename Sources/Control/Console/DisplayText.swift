@@ -1,11 +1,11 @@
-/// A value as a terminal can show it on one line, and the columns it takes there.
+/// A value rendered for one line of a terminal, with its display width.
 struct DisplayText: Equatable {
     private(set) var bytes: [UInt8] = []
     private(set) var width = 0
-    /// It was wider than allowed; the last column is an ellipsis.
+    /// Whether the value was truncated. If so, it ends with an ellipsis.
     private(set) var isCut = false
 
-    /// Control characters are shown escaped, what is no UTF-8 as U+FFFD.
+    /// Escapes control characters and replaces invalid UTF-8 with U+FFFD.
     init(_ value: some Collection<UInt8>, widthMax: Int = .max) {
         if value.count <= widthMax, value.allSatisfy({ (0x20..<0x7F).contains($0) }) {
             bytes = Array(value)
@@ -36,7 +36,7 @@ struct DisplayText: Equatable {
 
     private mutating func cut(_ widthMax: Int) {
         isCut = true
-        // Characters go until there is a column for the ellipsis.
+        // Remove characters until the ellipsis fits.
         while width >= widthMax, let last = String(decoding: bytes, as: UTF8.self).unicodeScalars.last {
             bytes.removeLast(String(last).utf8.count)
             width -= Self.width(of: last)
@@ -45,7 +45,7 @@ struct DisplayText: Equatable {
         width += 1
     }
 
-    /// Of characters that would move the cursor or turn the text around.
+    /// Returns the escape for a character that would move the cursor or change the text direction, or nil for any other.
     private static func escape(of scalar: Unicode.Scalar) -> String? {
         switch scalar.value {
         case 0: "\\0"
@@ -58,7 +58,7 @@ struct DisplayText: Equatable {
         }
     }
 
-    /// The columns of a terminal that a character takes. Source: Unicode's EastAsianWidth.txt, wide and full-width, in rough blocks.
+    /// Returns a character's width in terminal columns. Source: the wide and full-width blocks of Unicode's EastAsianWidth.txt, approximated.
     static func width(of scalar: Unicode.Scalar) -> Int {
         switch scalar.value {
         case 0..<0x300: return 1

@@ -1,7 +1,7 @@
 @preconcurrency import CEdit
 import Glibc
 
-/// Lines typed at a terminal, with editing, completion and a history. There is one terminal, so there is one editor at a time.
+/// Reads lines from the terminal, with editing, completion and history. Only one editor may be in use at a time.
 struct LineEditor {
     private static let historyMax: Int32 = 1000
 
@@ -9,10 +9,10 @@ struct LineEditor {
 
     init() {
         PromptLine.readsKeys()
-        // Without a UTF-8 locale the editor would cut characters into bytes.
+        // Without a UTF-8 locale, libedit would split characters into bytes.
         setlocale(LC_CTYPE, "")
         if String(cString: nl_langinfo(Int32(CODESET))) != "UTF-8" { setlocale(LC_CTYPE, "C.UTF-8") }
-        // Ctrl-C is the prompt's, or that of the process the console lives in.
+        // `PromptLine` or the host process handles Ctrl-C, not libedit.
         rl_catch_signals = 0
         restoreTerminalAtExit()
         rl_attempted_completion_function = completeWord
@@ -24,13 +24,13 @@ struct LineEditor {
 
     func readLine(prompt: String, continues: Bool) -> PromptLine.Line { PromptLine.shared.read(prompt: prompt, continues: continues) }
 
-    /// Keeps a statement for arrow-up, now and in later consoles, but never one that may hold a password.
+    /// Adds a statement to the history and saves the history file, unless the statement may contain a password.
     func remember(_ statement: [UInt8]) {
         let text = String(decoding: statement, as: UTF8.self)
         guard !HistoryRule.mayHoldSecret(text), !text.isEmpty, text.utf8.count <= 64 << 10 else { return }
         add_history(text)
         guard let historyPath else { return }
-        // Made before it is written, so that nobody else ever can read it.
+        // Create the file with mode 0600 before writing, so that other users can never read it.
         let descriptor = open(historyPath, O_CREAT | O_WRONLY | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { return }
         fchmod(descriptor, 0o600)
@@ -40,14 +40,14 @@ struct LineEditor {
 }
 
 enum HistoryRule {
-    /// Whether a statement may hold a password in the clear.
+    /// Whether a statement may contain a plaintext password.
     static func mayHoldSecret(_ statement: String) -> Bool {
         let text = statement.lowercased()
         return text.hasPrefix(".auth") || text.contains("password") || text.contains("identified")
     }
 }
 
-// The editor leaves the terminal raw while it waits, and a node that is told to stop ends meanwhile, on another thread.
+// The terminal is in raw mode while the editor waits for input, and another thread may exit the process meanwhile.
 nonisolated(unsafe) private var terminalAtStart = termios()
 
 private func restoreTerminalAtExit() {
@@ -55,11 +55,11 @@ private func restoreTerminalAtExit() {
     atexit { tcsetattr(0, TCSANOW, &terminalAtStart) }
 }
 
-// libedit asks for the candidates one by one, through plain C functions; it calls them on the editor's thread only.
+// libedit requests the candidates one at a time through C callbacks, and only on the editor's thread.
 nonisolated(unsafe) private var candidates: [String] = []
 
 private func completeWord(_ word: UnsafePointer<CChar>?, _ start: Int32, _ end: Int32) -> UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>? {
-    // Not the names of files.
+    // Disable the fallback to file name completion.
     rl_attempted_completion_over = 1
     guard let word else { return nil }
     candidates = Completion.candidates(for: String(cString: word), atLineStart: start == 0)

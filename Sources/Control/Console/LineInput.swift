@@ -1,12 +1,12 @@
 import Glibc
 
-/// The lines of a descriptor that is no terminal. Used on one thread.
+/// Reads lines from a descriptor that is not a terminal. Not thread-safe.
 final class LineInput {
-    /// A longer line is no SQL, and isn't kept.
+    /// The maximum line length. A longer line is reported as `tooLong`.
     static let lineBytesMax = 64 << 20
 
     enum Line: Equatable {
-        /// Without its line end.
+        /// A line without its line ending.
         case line([UInt8])
         case tooLong
         case end
@@ -42,7 +42,7 @@ final class LineInput {
         return .line(Array(line.last == 0x0D ? line.dropLast() : line))
     }
 
-    /// False at the end of input.
+    /// Reads more input. Returns false at the end of input or on an error.
     private func fill() -> Bool {
         buffer.removeFirst(head)
         (searched, head) = (searched - head, 0)

@@ -4,17 +4,17 @@ import EventLoop
 import Glibc
 import TLS
 
-/// A blocking connection to a node; closed when released.
+/// A blocking connection to a node. Closes when released.
 final class NodeConnection {
-    /// The connection could not be made, or broke: why, in words.
+    /// The reason why the connection could not be opened or was lost.
     struct Failure: Error, Equatable {
         let reason: String
 
         init(_ reason: String) { self.reason = reason }
 
-        init(_ error: TransportError) { self.init("no TLS: \(error)") }
+        init(_ error: TransportError) { self.init("TLS failed: \(error)") }
 
-        /// What the system says of `errno`.
+        /// Creates a failure from an `errno` value.
         init(code: Int32) {
             let text = String(cString: strerror(code))
             self.reason = text.prefix(1).lowercased() + text.dropFirst()
@@ -31,10 +31,10 @@ final class NodeConnection {
 
     deinit { Glibc.close(descriptor) }
 
-    /// Breaks the connection from another thread, while this one waits for it: `receive` then ends.
+    /// A closure with which another thread can shut down the connection and so interrupt `receive`.
     var breaker: @Sendable () -> Void { { [descriptor] in shutdown(descriptor, Int32(SHUT_RDWR)) } }
 
-    /// - Parameter tls: for an address; a folder's socket crosses no network.
+    /// - Parameter tls: Applies only to a TCP address. The Unix socket in a data directory needs no TLS.
     static func open(_ place: NodePlace, _ tls: ConsoleTLS?) throws(Failure) -> NodeConnection {
         switch place {
         case .address(let address):
@@ -54,7 +54,7 @@ final class NodeConnection {
         hints.ai_socktype = Int32(SOCK_STREAM.rawValue)
         var list: UnsafeMutablePointer<addrinfo>?
         let code = getaddrinfo(address.host, String(address.port), &hints, &list)
-        guard code == 0 else { throw Failure("\(address.host) is no known host (\(String(cString: gai_strerror(code))))") }
+        guard code == 0 else { throw Failure("cannot resolve \(address.host) (\(String(cString: gai_strerror(code))))") }
         defer { freeaddrinfo(list) }
         var failure = Failure("the host has no address")
         var next = list
@@ -74,7 +74,7 @@ final class NodeConnection {
         var on: Int32 = 1
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
         setsockopt(descriptor, SOL_SOCKET, SO_KEEPALIVE, &on, socklen_t(MemoryLayout<Int32>.size))
-        // Linux bounds connect with the time limit for sending.
+        // On Linux, the send timeout also applies to `connect`.
         setSendLimit(descriptor, seconds: connectSecondsMax)
         guard Glibc.connect(descriptor, info.ai_addr, info.ai_addrlen) == 0 else {
             let code = errno
@@ -102,8 +102,8 @@ final class NodeConnection {
         transport = new
         try sendPlain(first)
         while !new.isReady {
-            guard isReadable(within: Int32(Self.connectSecondsMax * 1000)) else { throw Failure("no answer by TLS in \(Self.connectSecondsMax) s") }
-            _ = try take { _ in }
+            guard isReadable(within: Int32(Self.connectSecondsMax * 1000)) else { throw Failure("no TLS response in \(Self.connectSecondsMax) s") }
+            _ = try receiveOnce { _ in }
         }
     }
 
@@ -122,11 +122,11 @@ final class NodeConnection {
         }
     }
 
-    /// Waits for bytes and gives them to `use`.
-    func receive(_ use: (UnsafeRawBufferPointer) -> Void) throws(Failure) { while try !take(use) {} }
+    /// Blocks until data arrives and passes it to `use`.
+    func receive(_ use: (UnsafeRawBufferPointer) -> Void) throws(Failure) { while try !receiveOnce(use) {} }
 
-    /// Waits for what comes next; false where that holds nothing for the caller.
-    private func take(_ use: (UnsafeRawBufferPointer) -> Void) throws(Failure) -> Bool {
+    /// Performs one blocking read. Returns false if it produced no application data.
+    private func receiveOnce(_ use: (UnsafeRawBufferPointer) -> Void) throws(Failure) -> Bool {
         let count = chunk.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, 0) }
         if count == 0 { throw Failure("the node closed it") }
         guard count > 0 else {
@@ -152,13 +152,13 @@ final class NodeConnection {
         return true
     }
 
-    /// Whether bytes, or the end, come within that time.
+    /// Whether data or EOF arrives within the timeout.
     func isReadable(within milliseconds: Int32) -> Bool {
         var watched = pollfd(fd: descriptor, events: Int16(POLLIN), revents: 0)
         return poll(&watched, 1, milliseconds) > 0
     }
 
-    /// While no reply is due: what the node said unasked, which it does only before it closes; nil while the connection stands.
+    /// Returns any unsolicited data, which the node sends only before it closes, or nil if the connection is still open. Call only between requests.
     func lastWords() -> [UInt8]? {
         var words: [UInt8] = []
         while words.count < 4096 {

@@ -1,23 +1,23 @@
 import ClusterModel
 import TextProtocol
 
-/// A connection as the console uses it: one request, one reply, shown as it comes.
+/// The console's session with a node. Sends one request at a time and prints the reply as it arrives.
 struct NodeSession {
-    /// What a request came to.
+    /// The outcome of a request.
     enum Outcome: Equatable {
         case succeeded
         case failed
-        /// The node has no more to say on this connection: why, in words.
+        /// The connection was lost, for the given reason.
         case lost(String)
     }
 
-    /// A row is one line: more than any value MariaDB lets a client have at a time by default.
+    /// The maximum length of a row, which is one line. Exceeds MariaDB's default limit on the size of a value.
     private static let lineBytesMax = 256 << 20
 
     private let connection: NodeConnection
     private var reader = ReplyReader(lineBytesMax: Self.lineBytesMax)
     private var framer = ReplyFramer()
-    /// The node's replies come as JSON and are forwarded.
+    /// Whether the node replies in JSON, which is copied to the output unchanged.
     private(set) var isJSON = false
 
     static func open(_ place: NodePlace, _ tls: ConsoleTLS?) throws(NodeConnection.Failure) -> NodeSession {
@@ -26,17 +26,17 @@ struct NodeSession {
 
     private init(connection: NodeConnection) { self.connection = connection }
 
-    /// Ends a statement that runs, and the session with it.
+    /// A closure that interrupts the running statement by closing the connection.
     var breaker: @Sendable () -> Void { connection.breaker }
 
-    /// Why the connection is gone, if it broke or was closed while nothing was asked.
+    /// Returns the reason if the connection failed or was closed while idle, and otherwise nil.
     func reasonGone() -> String? {
         guard let words = connection.lastWords() else { return nil }
         let line = DisplayText(words.prefix { $0 != 0x0A })
         return line.bytes.isEmpty ? "the node closed it" : String(decoding: line.bytes, as: UTF8.self)
     }
 
-    /// Sends a statement or a command and shows its reply in `format`.
+    /// Sends a statement or command and prints its reply in `format`.
     mutating func run(_ request: [UInt8], format: OutputFormat, out: Output, errors: Output) -> Outcome {
         var printer = ReplyPrinter(format, out: out, errors: errors)
         let clock = ContinuousClock()
@@ -50,20 +50,20 @@ struct NodeSession {
         }
     }
 
-    /// Sends a command of the console's own, whose reply nobody sees. Nil when the connection broke.
+    /// Sends an internal command and returns its reply without printing it. Returns nil if the connection failed.
     mutating func ask(_ command: String) -> ReplyEvent? {
         var reply: ReplyEvent?
         guard (try? connection.send(Array("\(command)\n".utf8))) != nil, (try? receive { reply = $0 }) != nil else { return nil }
         return reply
     }
 
-    /// Has the node write JSON from now on, or text again.
+    /// Switches the node's reply format to JSON or back to `tsv`.
     mutating func setJSON(_ isJSON: Bool) -> Outcome {
         guard isJSON != self.isJSON else { return .succeeded }
         let format: ReplyFormat = isJSON ? .json : .tsv
         do {
             try connection.send(Array(".format \(format.rawValue)\n".utf8))
-            // The reply to the switch comes in the new form already.
+            // The reply to `.format` already uses the new format.
             self.isJSON = isJSON
             return isJSON ? try forward(to: nil) : try receive { _ in }
         } catch {
@@ -71,13 +71,13 @@ struct NodeSession {
         }
     }
 
-    /// A statement with line breaks goes with its length before it.
+    /// Frames a request. A statement that contains line breaks is prefixed with `.sql` and its length.
     static func line(of request: [UInt8]) -> [UInt8] {
         guard request.contains(where: { $0 == 0x0A || $0 == 0x0D }) else { return request + [0x0A] }
         return Array(".sql \(request.count)\n".utf8) + request + [0x0A]
     }
 
-    /// Reads events for `show` until the answer is whole.
+    /// Passes events to `show` until the response is complete.
     private mutating func receive(_ show: (ReplyEvent) -> Void) throws(NodeConnection.Failure) -> Outcome {
         while true {
             while let event = try nextEvent() {
@@ -98,8 +98,8 @@ struct NodeSession {
 
     private static func words(for error: ReplyReadError) -> String {
         switch error {
-        case .lineTooLong: "a row is longer than \(lineBytesMax >> 20) MiB, more than the console takes"
-        case .unintelligible(let head): "what answers there is no node: it says '\(String(decoding: DisplayText(head).bytes, as: UTF8.self))'"
+        case .lineTooLong: "a row is longer than \(lineBytesMax >> 20) MiB, the console's limit"
+        case .unintelligible(let head): "the server is not a ddbnode node: it sent '\(String(decoding: DisplayText(head).bytes, as: UTF8.self))'"
         }
     }
 
@@ -117,7 +117,7 @@ struct NodeSession {
         switch whole {
         case .succeeded: return .succeeded
         case .failed: return .failed
-        case .unintelligible, nil: throw NodeConnection.Failure("what answers there is no node")
+        case .unintelligible, nil: throw NodeConnection.Failure("the server is not a ddbnode node")
         }
     }
 }

@@ -1,12 +1,12 @@
 import Glibc
 
-/// A descriptor to write to, gathered into large writes. Used on one thread.
+/// A buffered writer for a descriptor. Not thread-safe.
 final class Output {
     private let descriptor: Int32
     private var buffer: [UInt8] = []
     private static let bufferBytesMax = 64 << 10
 
-    /// The other side reads no more; what is written goes nowhere.
+    /// Whether a write has failed, typically because the reader is gone. Further output is discarded.
     private(set) var isBroken = false
 
     init(_ descriptor: Int32) { self.descriptor = descriptor }

@@ -2,24 +2,24 @@
 import Glibc
 import Synchronization
 
-/// The line at the prompt while somebody types: what else goes to the terminal is written above it, and Ctrl-C is the line's.
+/// Manages the input line at the prompt. Prints other terminal output above the line and handles Ctrl-C.
 ///
-/// The editor reads its keys through here, on the console's thread; all others only leave word, and wake that thread.
+/// libedit reads its keys through this class on the console's thread. Other threads only update the shared state and wake that thread.
 package final class PromptLine: Sendable {
-    /// There is one terminal.
+    /// The instance for the process's only terminal.
     package static let shared = PromptLine()
 
-    /// Of lines that wait to be written above the prompt.
+    /// The maximum number of bytes queued for printing above the prompt.
     private static let waitingBytesMax = 256 << 10
 
     private struct State {
         var isOpen = false
         var hasText = false
         var isInterrupted = false
-        /// Ends the statement that runs; there only while one does.
+        /// Cancels the running statement. Nil if none is running.
         var cancel: (@Sendable () -> Void)?
         var above: [UInt8] = []
-        /// Keys that nobody typed, to come next.
+        /// Synthetic keystrokes, which are delivered before real input.
         var keys: [Int32] = []
     }
 
@@ -38,7 +38,7 @@ package final class PromptLine: Sendable {
 
     // MARK: Any thread
 
-    /// Writes lines above the prompt. False where nobody types now: then there is no line to spoil.
+    /// Queues lines for printing above the prompt. Returns false if no prompt is open or the queue is full.
     package func writeAbove(_ lines: [UInt8]) -> Bool {
         let isTaken = state.withLock { state in
             guard state.isOpen, state.above.count + lines.count <= Self.waitingBytesMax else { return false }
@@ -49,7 +49,7 @@ package final class PromptLine: Sendable {
         return isTaken
     }
 
-    /// Ctrl-C: gives up the statement that runs, or what was typed. False where there is neither.
+    /// Handles Ctrl-C by cancelling the running statement or the typed input. Returns false if there is neither.
     package func interrupt() -> Bool {
         let isTaken = state.withLock { state in
             if let cancel = state.cancel {
@@ -78,19 +78,19 @@ package final class PromptLine: Sendable {
 
     // MARK: The console's thread
 
-    /// To be called before any other of the editor's functions: it asks only once who reads the keys.
+    /// Installs the key reader. Call before any other libedit function, because libedit checks for a custom reader only once.
     static func readsKeys() { rl_getc_function = { _ in PromptLine.shared.nextKey() } }
 
-    /// What one line came to.
+    /// The result of reading a line.
     enum Line: Equatable {
         case typed([UInt8])
-        /// Given up by Ctrl-C.
+        /// The user pressed Ctrl-C.
         case cancelled
-        /// Ctrl-D on an empty line, or the terminal is gone.
+        /// The user pressed Ctrl-D on an empty line, or the terminal was closed.
         case end
     }
 
-    /// - Parameter continues: of a statement that earlier lines began; then Ctrl-C gives up that.
+    /// - Parameter continues: Whether the line continues a statement, in which case Ctrl-C cancels that statement.
     func read(prompt: String, continues: Bool) -> Line {
         state.withLock { $0 = State(isOpen: true, hasText: continues) }
         let line = readline(prompt)
@@ -98,13 +98,13 @@ package final class PromptLine: Sendable {
             defer { state = State() }
             return (state.above, state.isInterrupted)
         }
-        if !rest.isEmpty { put(rest) }
+        if !rest.isEmpty { writeToTerminal(rest) }
         guard let line else { return .end }
         defer { free(line) }
         return isInterrupted ? .cancelled : .typed(Array(UnsafeRawBufferPointer(start: line, count: strlen(line))))
     }
 
-    /// Runs a statement that Ctrl-C ends by `cancel`; true when it was ended so.
+    /// Runs `statement`, calling `cancel` if the user presses Ctrl-C. Returns true if the statement was cancelled.
     func running(cancel: @escaping @Sendable () -> Void, _ statement: () -> Void) -> Bool {
         state.withLock { $0.cancel = cancel }
         statement()
@@ -114,31 +114,31 @@ package final class PromptLine: Sendable {
         }
     }
 
-    /// The next character, by its number in Unicode; -1 at the end.
+    /// Returns the next key as a Unicode code point, or -1 at the end of input.
     private func nextKey() -> Int32 {
         while true {
             if let key = state.withLock({ $0.keys.isEmpty ? nil : $0.keys.removeFirst() }) { return key }
             var watched = [pollfd(fd: 0, events: Int16(POLLIN), revents: 0), pollfd(fd: wake.reading, events: Int16(POLLIN), revents: 0)]
             guard poll(&watched, 2, -1) >= 0 || errno == EINTR else { return -1 }
-            if watched[1].revents != 0 { woken() } else if watched[0].revents != 0 { return typedKey() }
+            if watched[1].revents != 0 { handleWakeUp() } else if watched[0].revents != 0 { return typedKey() }
         }
     }
 
-    private func woken() {
+    private func handleWakeUp() {
         var bytes = [UInt8](repeating: 0, count: 256)
         while Glibc.read(wake.reading, &bytes, bytes.count) > 0 {}
         let above = state.withLock { state in
             defer { state.above = [] }
-            // Ctrl-U empties the line, wherever the cursor is.
+            // Ctrl-U clears the line regardless of the cursor position.
             if state.isInterrupted { state.keys = [0x15, 0x0A] }
             return state.above
         }
         guard !above.isEmpty else { return }
-        put(Array("\r\u{1B}[K".utf8) + above)
+        writeToTerminal(Array("\r\u{1B}[K".utf8) + above)
         rl_forced_update_display()
     }
 
-    private func put(_ bytes: [UInt8]) {
+    private func writeToTerminal(_ bytes: [UInt8]) {
         let output = Output(2)
         output.write(bytes)
         output.flush()
@@ -146,7 +146,7 @@ package final class PromptLine: Sendable {
 
     private func typedKey() -> Int32 {
         guard let first = typedByte() else { return -1 }
-        // Not by a decoder, which would wait for the byte behind the character.
+        // Decode by hand, because a UTF-8 decoder would block reading the byte after the character.
         var bytes = [first]
         let count = first < 0xC0 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4
         while bytes.count < count, let next = typedByte() { bytes.append(next) }

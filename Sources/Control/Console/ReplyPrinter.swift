@@ -1,6 +1,6 @@
 import TextProtocol
 
-/// Shows one reply, read in the `tsv` form, event by event.
+/// Prints a reply event by event, as it is parsed from the `tsv` format.
 struct ReplyPrinter {
     private let format: OutputFormat
     private let out: Output
@@ -9,7 +9,7 @@ struct ReplyPrinter {
     private var names: [DisplayText] = []
     private var rows = 0
 
-    /// `format` is one of those the console writes itself: JSON is forwarded as the node sends it.
+    /// `format` is a format that the console renders itself. JSON replies bypass this printer.
     init(_ format: OutputFormat, out: Output, errors: Output) {
         self.format = format
         self.out = out
@@ -32,10 +32,10 @@ struct ReplyPrinter {
         out.flush()
     }
 
-    private var isForPeople: Bool { format == .table || format == .vertical }
+    private var isHumanReadable: Bool { format == .table || format == .vertical }
 
     private func showOK(_ pairs: ReplyPairs, _ elapsed: Duration) {
-        guard isForPeople, let affected = pairs["affected"] else {
+        guard isHumanReadable, let affected = pairs["affected"] else {
             let words = pairs.all.map { $0.value.isEmpty ? $0.key : "\($0.key)=\($0.value)" }
             return out.write((["OK"] + words).joined(separator: " ") + "\n")
         }
@@ -75,7 +75,7 @@ struct ReplyPrinter {
         }
     }
 
-    /// An empty result has no frame.
+    /// Prints no borders for an empty result.
     private mutating func finishTable() {
         if rows > 0 { table?.finish(to: out) }
     }
@@ -91,7 +91,7 @@ struct ReplyPrinter {
     }
 
     private func showEnd(_ pairs: ReplyPairs, _ elapsed: Duration) {
-        guard isForPeople else { return }
+        guard isHumanReadable else { return }
         let count = rows == 0 ? "empty set" : "\(Words.count(String(rows), "row", "rows")) in set"
         out.write((["\(count) (\(Words.seconds(elapsed)))"] + warnings(pairs)).joined(separator: ", ") + "\n")
         if table?.hasCut == true { out.write("values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n") }
@@ -115,7 +115,7 @@ struct ReplyPrinter {
 enum Words {
     static func count(_ number: String, _ one: String, _ many: String) -> String { "\(number) \(number == "1" ? one : many)" }
 
-    /// In thousandths of a second.
+    /// Formats a duration in seconds, with three decimal places.
     static func seconds(_ duration: Duration) -> String {
         let (seconds, attoseconds) = duration.components
         let thousandths = String(attoseconds / 1_000_000_000_000_000)

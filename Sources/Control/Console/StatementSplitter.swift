@@ -1,15 +1,15 @@
-/// Cuts what a person types, or a script holds, into statements and commands.
+/// Splits interactive or script input into statements and commands.
 ///
-/// It knows quotes and comments as MariaDB reads them by default, `\G`, `\g`, `\c` and `\q`, and the `DELIMITER` of scripts; what a
-/// statement means is the node's business.
+/// Recognizes quotes and comments as in MariaDB's default SQL mode, the client commands `\G`, `\g`, `\c` and `\q`, and `DELIMITER`. It does
+/// not parse the statements.
 struct StatementSplitter {
     enum Piece: Equatable {
         case statement([UInt8], vertical: Bool)
         /// A line that begins with a dot.
         case command([UInt8])
-        /// A statement longer than `statementBytesMax`; it was not kept.
+        /// A statement that exceeded `statementBytesMax` and was discarded.
         case tooLong
-        /// Run the statements of that file.
+        /// A `source` command with the path of the file to run.
         case source(String)
         case quit
     }
@@ -18,31 +18,31 @@ struct StatementSplitter {
 
     private var statement: [UInt8] = []
     private var scan = Scan.plain
-    /// Within `/*! … */`, which is part of the statement: quotes and comments count in it, delimiters don't.
+    /// Whether the scan is inside an executable comment (`/*! … */`), where quotes and comments are recognized but delimiters are not.
     private var isInExecutable = false
-    /// Something that is neither blank nor comment was seen.
-    private var hasSubstance = false
+    /// Whether the statement contains anything other than whitespace and comments.
+    private var hasContent = false
     private var isTooLong = false
     private var delimiter: [UInt8] = Array(";".utf8)
 
     private enum Scan: Equatable {
         case plain
         case quoted(by: UInt8)
-        /// The byte after a backslash in quotes.
+        /// Expecting the byte after a backslash inside quotes.
         case escaped(by: UInt8)
         case blockComment
     }
 
     init(statementBytesMax: Int = 64 << 20) { self.statementBytesMax = statementBytesMax }
 
-    /// A statement was begun and not ended.
-    var isInStatement: Bool { hasSubstance || scan != .plain }
+    /// Whether a statement has been started but not terminated.
+    var isInStatement: Bool { hasContent || scan != .plain }
 
-    /// Adds a line, without its line end, and gives what it completes.
+    /// Adds a line, without its line ending, and returns the pieces that it completes.
     mutating func add(_ line: some Sequence<UInt8>) -> [Piece] {
         let line = Array(line)
         if !isInStatement {
-            // Blank lines and comments before a statement are no part of it.
+            // Discard blank lines and comments that precede a statement.
             clear()
             if let whole = wholeLine(line) { return whole }
         }
@@ -50,19 +50,19 @@ struct StatementSplitter {
         var offset = 0
         while offset < line.count { offset = step(line, offset, &pieces) }
         if case .escaped(let quote) = scan { scan = .quoted(by: quote) }
-        keep([0x0A])
+        accumulate([0x0A])
         return pieces
     }
 
-    /// Gives up what was begun.
+    /// Discards the incomplete statement.
     mutating func cancel() { clear() }
 
-    /// At the end of input: the last statement, which may lack its `;`.
+    /// Returns the final statement, which may lack its delimiter. Call at the end of input.
     mutating func finish() -> Piece? {
-        take(vertical: false)
+        completeStatement(vertical: false)
     }
 
-    /// A line that means something as a whole, where no statement was begun; nil for any other.
+    /// Parses a line that is a complete command by itself. Returns nil for any other line. Applies only between statements.
     private mutating func wholeLine(_ line: [UInt8]) -> [Piece]? {
         let text = line.trimmed
         if text.first == 0x2E {
@@ -71,7 +71,7 @@ struct StatementSplitter {
         let rest = text.drop { !$0.isBlank }.trimmed
         let argument = rest.suffix(delimiter.count).elementsEqual(delimiter) ? rest.dropLast(delimiter.count).trimmed : rest
         switch text.lowercasedWord {
-        // As the mariadb client has them: they need no delimiter.
+        // As in the mariadb client, these commands need no delimiter.
         case "help", "help;", "\\h", "?", "\\?": return argument.isEmpty ? [.command(Array(".help".utf8))] : nil
         case "status", "status;", "\\s": return argument.isEmpty ? [.command(Array(".status".utf8))] : nil
         case "source", "\\.": return argument.isEmpty ? nil : [.source(String(decoding: argument, as: UTF8.self))]
@@ -91,8 +91,8 @@ struct StatementSplitter {
         }
     }
 
-    /// How many bytes from `offset` on change nothing in the scan, quotes that end on the line included: dumps consist of them.
-    private func idleBytes(_ line: [UInt8], _ offset: Int) -> Int {
+    /// Returns the number of bytes from `offset` that leave the scan state unchanged, including complete quoted strings. A fast path for dumps.
+    private func inertByteCount(_ line: [UInt8], _ offset: Int) -> Int {
         guard scan == .plain else { return 0 }
         let mark = delimiter.first
         return line.withUnsafeBufferPointer { bytes in
@@ -102,7 +102,7 @@ struct StatementSplitter {
                 case 0x27, 0x22, 0x60:
                     guard let after = Self.end(ofQuoteAt: end, bytes) else { return end - offset }
                     end = after
-                // What may begin a comment or a mark, or end a comment.
+                // These bytes may start a backslash command, or start or end a comment.
                 case 0x5C, 0x23, 0x2D, 0x2F, 0x2A: return end - offset
                 default: end += 1
                 }
@@ -111,7 +111,7 @@ struct StatementSplitter {
         }
     }
 
-    /// Nil where it goes on in the next line.
+    /// Returns the offset after the closing quote, or nil if the string continues on the next line.
     private static func end(ofQuoteAt start: Int, _ bytes: UnsafeBufferPointer<UInt8>) -> Int? {
         let quote = bytes[start]
         var next = start + 1
@@ -119,12 +119,12 @@ struct StatementSplitter {
         return next < bytes.count ? next + 1 : nil
     }
 
-    /// Reads on at `offset`; gives the offset of what comes next.
+    /// Scans one token at `offset` and returns the offset after it.
     private mutating func step(_ line: [UInt8], _ offset: Int, _ pieces: inout [Piece]) -> Int {
-        if case let count = idleBytes(line, offset), count > 0 {
+        if case let count = inertByteCount(line, offset), count > 0 {
             let idle = line[offset..<offset + count]
-            if !hasSubstance { hasSubstance = idle.contains { !$0.isBlank } }
-            keep(idle)
+            if !hasContent { hasContent = idle.contains { !$0.isBlank } }
+            accumulate(idle)
             return offset + count
         }
         let byte = line[offset]
@@ -142,7 +142,7 @@ struct StatementSplitter {
                 length = 2
             }
         }
-        keep(line[offset..<offset + length])
+        accumulate(line[offset..<offset + length])
         return offset + length
     }
 
@@ -150,51 +150,51 @@ struct StatementSplitter {
         let rest = line[offset...]
         if isInExecutable, rest.starts(with: "*/".utf8) {
             isInExecutable = false
-            keep(rest.prefix(2))
+            accumulate(rest.prefix(2))
             return offset + 2
         }
-        if !isInExecutable, let next = stepMark(rest, &pieces) { return next }
+        if !isInExecutable, let next = stepTerminator(rest, &pieces) { return next }
         if Self.beginsLineComment(rest) {
-            keep(rest)
+            accumulate(rest)
             return line.count
         }
         if rest.starts(with: "/*".utf8) { return stepComment(rest) }
         let byte = line[offset]
         if byte == 0x27 || byte == 0x22 || byte == 0x60 { scan = .quoted(by: byte) }
-        if !byte.isBlank { hasSubstance = true }
-        keep([byte])
+        if !byte.isBlank { hasContent = true }
+        accumulate([byte])
         return offset + 1
     }
 
-    /// Ends the statement at a delimiter or at `\G` and its kind; nil where there is none.
-    private mutating func stepMark(_ rest: ArraySlice<UInt8>, _ pieces: inout [Piece]) -> Int? {
+    /// Handles a delimiter or a backslash command and returns the offset after it. Returns nil if there is neither.
+    private mutating func stepTerminator(_ rest: ArraySlice<UInt8>, _ pieces: inout [Piece]) -> Int? {
         if rest.starts(with: delimiter) {
-            if let piece = take(vertical: false) { pieces.append(piece) }
+            if let piece = completeStatement(vertical: false) { pieces.append(piece) }
             return rest.startIndex + delimiter.count
         }
-        guard rest.first == 0x5C, let end = endMark(rest.dropFirst().first, &pieces) else { return nil }
+        guard rest.first == 0x5C, let end = runBackslashCommand(rest.dropFirst().first, &pieces) else { return nil }
         return end ? rest.endIndex : rest.startIndex + 2
     }
 
-    /// At a comment's beginning.
+    /// Scans the opening of a block comment.
     private mutating func stepComment(_ rest: ArraySlice<UInt8>) -> Int {
         let isExecutable = rest.starts(with: "/*!".utf8) || rest.starts(with: "/*M!".utf8)
-        // Dumps begin with this one, which only tells the mariadb client to run no programs: no server runs what stands in it.
+        // Dumps start with this comment, which only enables the mariadb client's sandbox mode. No server executes its contents.
         if isExecutable, !rest.starts(with: "/*M!999999\\-".utf8) {
             isInExecutable = true
-            hasSubstance = true
+            hasContent = true
         } else {
             scan = .blockComment
         }
-        keep(rest.prefix(2))
+        accumulate(rest.prefix(2))
         return rest.startIndex + 2
     }
 
-    /// Obeys `\G` and its kind; true when the rest of the line counts no more, nil when the byte after the backslash is none of them.
-    private mutating func endMark(_ byte: UInt8?, _ pieces: inout [Piece]) -> Bool? {
+    /// Runs the backslash command `byte`. Returns whether to ignore the rest of the line, or nil if `byte` is not a command.
+    private mutating func runBackslashCommand(_ byte: UInt8?, _ pieces: inout [Piece]) -> Bool? {
         switch byte {
         case 0x47, 0x67:
-            if let piece = take(vertical: byte == 0x47) { pieces.append(piece) }
+            if let piece = completeStatement(vertical: byte == 0x47) { pieces.append(piece) }
             return false
         case 0x63:
             clear()
@@ -207,19 +207,19 @@ struct StatementSplitter {
         }
     }
 
-    /// `#`, or `--` with a blank or nothing behind it.
+    /// Whether `rest` starts with `#`, or with `--` followed by whitespace or the end of the line.
     private static func beginsLineComment(_ rest: ArraySlice<UInt8>) -> Bool {
         rest.first == 0x23 || (rest.starts(with: "--".utf8) && (rest.dropFirst(2).first.map { $0 <= 0x20 } ?? true))
     }
 
-    private mutating func keep(_ bytes: some Collection<UInt8>) {
+    private mutating func accumulate(_ bytes: some Collection<UInt8>) {
         isTooLong = isTooLong || statement.count + bytes.count > statementBytesMax
         if isTooLong { statement = [] } else { statement.append(contentsOf: bytes) }
     }
 
-    private mutating func take(vertical: Bool) -> Piece? {
+    private mutating func completeStatement(vertical: Bool) -> Piece? {
         defer { clear() }
-        guard hasSubstance || scan != .plain else { return nil }
+        guard hasContent || scan != .plain else { return nil }
         return isTooLong ? .tooLong : .statement(Array(statement.trimmed), vertical: vertical)
     }
 
@@ -227,13 +227,13 @@ struct StatementSplitter {
         statement = []
         scan = .plain
         isInExecutable = false
-        hasSubstance = false
+        hasContent = false
         isTooLong = false
     }
 }
 
 extension UInt8 {
-    /// White space of ASCII.
+    /// ASCII whitespace.
     var isBlank: Bool { self == 0x20 || (0x09...0x0D).contains(self) }
 }
 
@@ -243,6 +243,6 @@ extension BidirectionalCollection<UInt8> where SubSequence: BidirectionalCollect
         return self[...last].drop(while: \.isBlank)
     }
 
-    /// Up to the first blank.
+    /// The text up to the first whitespace, in lower case and limited to 16 bytes.
     var lowercasedWord: String { String(decoding: prefix(16).prefix { !$0.isBlank }, as: UTF8.self).lowercased() }
 }

@@ -1,19 +1,19 @@
-/// Lays a result set out in aligned columns.
+/// Renders a result set in aligned columns.
 ///
-/// The widths come from the first rows, of which it holds at most `rowsMax` or `bytesMax`; a later value that is wider pushes its line out.
+/// Column widths are computed from the first rows, buffered up to `rowsMax` or `bytesMax`. A wider value in a later row widens only its own line.
 struct TableRenderer {
     static let rowsMax = 1000
     static let bytesMax = 8 << 20
-    /// Longer values are cut, so that one of a megabyte doesn't make every line that long.
+    /// Wider values are truncated, so that one huge value does not widen every line.
     static let valueWidthMax = 512
 
-    /// Some value was cut.
+    /// Whether any value was truncated.
     private(set) var hasCut = false
 
     private let names: [DisplayText]
     private var held: [[Cell]] = []
     private var heldBytes = 0
-    /// Known once the head is printed.
+    /// Nil until the header is printed.
     private var layout: [Layout]?
 
     private struct Cell {
@@ -83,7 +83,7 @@ struct TableRenderer {
 }
 
 extension [UInt8] {
-    /// Digits with a sign, a point and an exponent where numbers have them.
+    /// Whether the bytes are a decimal number, with an optional sign, fraction and exponent.
     fileprivate var looksLikeNumber: Bool {
         guard count <= 80, let first, first == 0x2D || (0x30...0x39).contains(first), let last, (0x30...0x39).contains(last) else { return false }
         return Double(String(decoding: self, as: UTF8.self)) != nil

@@ -1,17 +1,17 @@
 package import ClusterModel
 package import TextProtocol
 
-/// What `ddbnode verify` is to do.
+/// The options of `ddbnode verify`.
 package struct VerifyOptions: Sendable {
-    /// The node that drives the verification.
+    /// The node that coordinates the verification.
     package var place: NodePlace
     package var scope: VerifyScope
-    /// How the result is shown; nil: a table for a terminal, `tsv` for anything else. Not `json`.
+    /// The output format, which must not be `json`. If nil, it is `table` on a terminal and `tsv` otherwise.
     package var format: OutputFormat?
-    /// Who to say we are, where the node asks for it.
+    /// The account to log in as.
     package var user: String?
     package var password: String
-    /// Nil: nothing is encrypted.
+    /// Nil disables TLS.
     package var tls: ConsoleTLS?
 
     package init(place: NodePlace, scope: VerifyScope = .all, format: OutputFormat? = nil, user: String? = nil, password: String = "") {
@@ -23,15 +23,15 @@ package struct VerifyOptions: Sendable {
     }
 }
 
-/// How a verification ended, for scripts.
+/// The exit codes of `ddbnode verify`.
 package enum VerifyExit: Int32, Sendable {
     case same = 0
     case differs = 1
-    // 2 is a wrong command line.
+    // Exit code 2 is reserved for usage errors.
     case unverified = 3
 }
 
-/// Has a node verify and shows what it found. Blocks its thread; returns the exit code.
+/// Runs a verification on a node and prints the results. Blocks the calling thread and returns the exit code.
 package func runVerify(_ options: VerifyOptions) -> Int32 {
     var client = VerifyClient(options, out: Output(1), errors: Output(2))
     let exit = client.run()
@@ -39,7 +39,7 @@ package func runVerify(_ options: VerifyOptions) -> Int32 {
     return exit.rawValue
 }
 
-/// One verification, from the side that asks for it.
+/// The client side of one verification.
 struct VerifyClient {
     private static let progressMs: Int32 = 1000
     private static let lineBytesMax = 16 << 20
@@ -63,7 +63,7 @@ struct VerifyClient {
             try connection.send(Array("\(command)\n".utf8))
             return try show(connection, watcher)
         } catch {
-            say("ddbnode: \(options.place): \(error.reason)")
+            report("ddbnode: \(options.place): \(error.reason)")
             return .unverified
         }
     }
@@ -96,7 +96,7 @@ struct VerifyClient {
                 printer.show(event, after: clock.now - start)
                 if event.endsAnswer { return ended(event) }
             }
-            if let watcher { while !connection.isReadable(within: Self.progressMs) { tell(progress(watcher)) } }
+            if let watcher { while !connection.isReadable(within: Self.progressMs) { showProgress(progress(watcher)) } }
             try connection.receive { reader.append($0) }
         }
     }
@@ -105,13 +105,13 @@ struct VerifyClient {
         guard case .end(let pairs) = event else { return .unverified }
         let states = ["same", "differs", "skipped", "unverified"].filter { counts[$0] != nil }
         let words = states.map { "\(counts[$0] ?? 0) \($0)" }.joined(separator: ", ")
-        say("verified at \(pairs["gtid"] ?? "-"): \(words.isEmpty ? "nothing to compare" : words)")
+        report("verified at \(pairs["gtid"] ?? "-"): \(words.isEmpty ? "nothing to compare" : words)")
         if counts["differs"] != nil { return .differs }
         return counts["unverified"] == nil ? .same : .unverified
     }
 
     private func next(_ reader: inout ReplyReader) throws(NodeConnection.Failure) -> ReplyEvent? {
-        do { return try reader.next() } catch { throw NodeConnection.Failure("what answers there is no node") }
+        do { return try reader.next() } catch { throw NodeConnection.Failure("the server is not a ddbnode node") }
     }
 
     private func ask(_ connection: NodeConnection, _ request: String) throws(NodeConnection.Failure) -> [ReplyEvent] {
@@ -137,8 +137,8 @@ struct VerifyClient {
         return nil
     }
 
-    /// On one line of the terminal, over the one before.
-    private mutating func tell(_ words: String?) {
+    /// Overwrites the progress line on the terminal.
+    private mutating func showProgress(_ words: String?) {
         guard let words else { return }
         errors.write("\r\u{1B}[K\(words.prefix(160))")
         errors.flush()
@@ -152,7 +152,7 @@ struct VerifyClient {
         errors.flush()
     }
 
-    private func say(_ line: String) {
+    private func report(_ line: String) {
         out.flush()
         errors.write("\(line)\n")
         errors.flush()
