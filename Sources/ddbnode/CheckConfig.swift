@@ -2,14 +2,15 @@ import ArgumentParser
 import NodeConfig
 import NodeRuntime
 
-/// `ddbnode check-config FILE`: says what is wrong with a file, or what it comes to.
+/// `ddbnode check-config FILE`: validates a configuration file and prints the effective settings.
 struct CheckConfig: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "check-config",
-        abstract: "Check a configuration file and show the settings it comes to.",
+        abstract: "Validate a configuration file and print the effective settings.",
         discussion: """
-            Starts no server; the installed mariadbd parses database.options. Problems go to standard error, all at once, with exit code 2. Flags count as they would for the node itself: \
-            a file without a role is checked for a slave with --role slave --master host:port.
+            Does not start a server, but uses the installed mariadbd to parse database.options. Prints all errors to standard error and \
+            exits with code 2 if there are any. Flags apply as they do when starting a node: to check a file that has no role as a \
+            slave's, add --role slave --master host:port.
             """)
 
     @Argument(help: "The file to check.")

@@ -3,47 +3,48 @@ import ClusterModel
 import Console
 import NodeConfig
 
-/// `ddbnode console [host:port]`: SQL to a node, from a terminal or a script.
+/// `ddbnode console [host:port]`: runs SQL on a node, interactively or from a script.
 struct ConsoleCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "console",
-        abstract: "Talk SQL to a running node.",
+        abstract: "Run SQL statements on a node.",
         discussion: """
-            Without -e, statements are read from the terminal, or from standard input when that is a pipe or a file. \
-            Those of -e and of a pipe or a file end at the first that fails, unless --force is given. \
-            Exits with 1 when a statement failed or the node can't be reached.
+            Without -e, statements are read from the terminal, or from standard input if it is a pipe or a file. \
+            With -e, a pipe or a file, execution stops at the first error unless --force is given. \
+            Exits with code 1 if a statement failed or the node is unreachable.
             """)
 
     @Argument(
         help: ArgumentHelp(
-            "The node (default: 127.0.0.1:7001); by its data folder, its own user and root are asked for no account.",
-            valueName: "host:port or folder"),
+            "The node's address or data directory (default: 127.0.0.1:7001). A directory needs no login for the node's user or root.",
+            valueName: "host:port or directory"),
         transform: readPlace)
     var place: NodePlace?
 
-    @Option(name: .customShort("e"), parsing: .unconditionalSingleValue, help: ArgumentHelp("Run this and end; may be repeated.", valueName: "sql"))
+    @Option(
+        name: .customShort("e"), parsing: .unconditionalSingleValue, help: ArgumentHelp("Run this SQL and exit. Can be repeated.", valueName: "sql"))
     var statements: [String] = []
 
     @Option(
         help: ArgumentHelp("table, tsv, json or vertical (default: table on a terminal, else tsv).", valueName: "format"), transform: readFormat)
     var format: OutputFormat?
 
-    @Flag(help: "Go on after a statement that failed; the exit code is 1 all the same.")
+    @Flag(help: "Continue after a failed statement. The exit code is still 1.")
     var force = false
 
-    @Flag(help: "Talk to the master, whichever node was named: for dumps, which a slave refuses.")
+    @Flag(help: "Connect to the master, whichever node is given. Use this to load dumps, which a slave rejects.")
     var onMaster = false
 
-    @Option(help: "The MariaDB account to log in as, where the node asks for one.")
+    @Option(help: "The MariaDB account to log in as, if the node requires authentication.")
     var user: String?
 
-    @Option(help: ArgumentHelp("A file with the account's password, which only its owner may open.", valueName: "file"))
+    @Option(help: ArgumentHelp("A file that contains the account's password. It must be accessible only to its owner.", valueName: "file"))
     var passwordFile: String?
 
     @OptionGroup var encryption: TLSOptions
 
     func validate() throws {
-        if passwordFile != nil, user == nil { throw ValidationError("--password-file goes with --user.") }
+        if passwordFile != nil, user == nil { throw ValidationError("--password-file requires --user.") }
     }
 
     func run() throws {
@@ -61,7 +62,7 @@ struct ConsoleCommand: ParsableCommand {
 
 func readPlace(_ text: String) throws -> NodePlace {
     guard let place = NodePlace(text) else {
-        throw ValidationError("must be host:port, or the path of the node's data folder with a slash in it, is \"\(text)\".")
+        throw ValidationError("must be host:port or the path of the node's data directory (containing a slash), is \"\(text)\".")
     }
     return place
 }

@@ -11,44 +11,44 @@ import SystemIO
 struct DDBNode: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "ddbnode",
-        abstract: "Makes plain MariaDB servers one replicated database.",
+        abstract: "Turn stock MariaDB servers into one replicated database.",
         usage: """
             ddbnode --role master [<options>]
             ddbnode --role slave --master <host:port> [<options>]
             ddbnode --role witness --master <host:port> [<options>]
             ddbnode check-config <file>
-            ddbnode console [<host:port> | <data folder>] [-e <sql>] ...
+            ddbnode console [<host:port> | <data directory>] [-e <sql>] ...
             ddbnode verify <host:port> [<database>[.<table>]]
             """,
         discussion: """
             EXAMPLES:
-              ddbnode --role master                         a master on port 7001
-              ddbnode --role slave --master 127.0.0.1:7001  a slave, next free port
-              ddbnode --role witness --master 127.0.0.1:7001  the third vote for two nodes
-              ddbnode --config /etc/ddbnode/node.json       everything from a file
-              ddbnode console -e 'SHOW DATABASES'           ask the node on port 7001
-              ddbnode verify 127.0.0.1:7001                 do all nodes hold the same?
+              ddbnode --role master                         start a master on port 7001
+              ddbnode --role slave --master 127.0.0.1:7001  add a slave on a free port
+              ddbnode --role witness --master 127.0.0.1:7001  add a third voter
+              ddbnode --config /etc/ddbnode/node.json       read settings from a file
+              ddbnode console -e 'SHOW DATABASES'           query the node on port 7001
+              ddbnode verify 127.0.0.1:7001                 compare the data of all nodes
 
             CONFIGURATION:
-              Flags win over the file, the file over the defaults. No file is read
-              unless --config names it. Docs/Configuration.md lists every key,
-              node.json.example shows them.
+              Flags override the file, and the file overrides the defaults. A file is
+              read only if --config is given. Docs/Configuration.md lists every key;
+              see node.json.example for an example.
 
             DATA:
-              A node keeps its private MariaDB, its journal and its state in a folder
-              of its own: ./ddbnode-data/node-<port>, unless --data or "data" in the
-              file names another.
+              A node stores its private MariaDB database, its journal and its state in
+              its data directory. The default is ./ddbnode-data/node-<port>; change it
+              with --data or with "data" in the file.
 
             SIGNALS:
-              TERM, INT  let running statements end (for at most shutdown.drainMs),
+              TERM, INT  wait up to shutdown.drainMs for running statements to finish,
                          then stop
-              HUP        read the file again, take over what needs no restart
+              HUP        reload the file and apply the settings that need no restart
 
             EXIT CODES:
-              0  ended as told
-              1  failed while running
-              2  wrong command line or configuration: nothing was started
-              ddbnode verify has more: see ddbnode verify --help
+              0  clean shutdown
+              1  runtime failure
+              2  invalid command line or configuration; nothing was started
+              For the exit codes of verify, see ddbnode verify --help.
             """,
         version: "ddbnode \(DDBVersion.text) (\(buildCommit))",
         subcommands: [CheckConfig.self, ConsoleCommand.self, VerifyCommand.self])
@@ -73,14 +73,14 @@ struct DDBNode: ParsableCommand {
     }
 }
 
-/// The prompt of a node that runs in a terminal: on a thread of its own, since it waits for somebody to type.
+/// Starts the console of a node that runs in a terminal. It needs its own thread, because it blocks on input.
 private func openConsole(_ place: NodePlace) {
     let options = ConsoleOptions(place: place, insideNode: true)
     guard let error = SystemThread.run({ _ = runConsole(options) }) else { return }
-    LogWriter.standardError.write("ddbnode: no console: \(String(cString: strerror(error)))\n")
+    LogWriter.standardError.write("ddbnode: cannot start the console: \(String(cString: strerror(error)))\n")
 }
 
-/// The settings; when they are wrong, all that is wrong goes to standard error.
+/// Loads the settings. If they are invalid, prints all errors to standard error and throws.
 func loadSettings(file: String?, flags: Flags) throws(ExitStatus) -> NodeSettings {
     switch NodeSettings.load(file: file, flags: flags) {
     case .success(let settings):

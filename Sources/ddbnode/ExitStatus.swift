@@ -1,12 +1,12 @@
 import Glibc
 import SystemIO
 
-/// How the program ends.
+/// The program's exit status.
 enum ExitStatus: Error {
     case success
-    /// The command line or the configuration is wrong: nothing was started.
+    /// The command line or configuration is invalid, and nothing was started.
     case misuse
-    /// A program within this one ended with its own code.
+    /// A subcommand finished with its own exit code.
     case ended(Int32)
 
     var code: Int32 {

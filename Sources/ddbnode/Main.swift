@@ -4,7 +4,7 @@ import Glibc
 @main
 enum Main {
     static func main() {
-        // Whoever reads standard output may be gone before its end: a write then fails, which must not kill the node.
+        // If the reader of standard output exits early, writes must fail without killing the node.
         signal(SIGPIPE, SIG_IGN)
         do {
             var command = try DDBNode.parseAsRoot()
@@ -16,7 +16,7 @@ enum Main {
         }
     }
 
-    /// Help and version go to standard output; a wrong command line to standard error, with the usage and where to read more.
+    /// Exits after printing help or the version to standard output, or a usage error to standard error.
     private static func end(with error: any Error) -> Never {
         let words = DDBNode.fullMessage(for: error)
         if DDBNode.exitCode(for: error).isSuccess {

@@ -1,31 +1,32 @@
 import ArgumentParser
 import NodeConfig
 
-/// The flags that stand for settings. They are texts here: what is wrong with them is reported together with the file's problems.
+/// The flags that override settings. They remain strings here, so that their errors are reported together with those of the file.
 struct NodeFlags: ParsableArguments {
-    @Option(help: "master takes writes; slave follows a master; witness votes and holds no data.")
+    @Option(help: "master (accepts writes), slave (replicates from the master) or witness (votes but stores no data).")
     var role: String?
 
-    @Option(help: ArgumentHelp("The master to follow (slave and witness).", valueName: "host:port"))
+    @Option(help: ArgumentHelp("The master's address (for a slave or witness).", valueName: "host:port"))
     var master: String?
 
-    @Option(help: ArgumentHelp("Where clients and other nodes connect (default: 127.0.0.1:7001).", valueName: "host:port"))
+    @Option(help: ArgumentHelp("The address for clients and other nodes (default: 127.0.0.1:7001).", valueName: "host:port"))
     var listen: String?
 
     @Option(
         help: ArgumentHelp(
-            "Where drivers and the mariadb client connect, or off (default: 127.0.0.1, the node's port + 100).", valueName: "host:port"))
+            "The address for drivers and the mariadb client, or off (default: 127.0.0.1, the node's port + 100).", valueName: "host:port"))
     var mysqlListen: String?
 
     @Option(
-        help: ArgumentHelp("Where probes, metrics and the dashboard are, or off (default: 127.0.0.1, the node's port + 200).", valueName: "host:port")
+        help: ArgumentHelp(
+            "The HTTP address for probes, metrics and the dashboard, or off (default: 127.0.0.1, the node's port + 200).", valueName: "host:port")
     )
     var httpListen: String?
 
-    @Option(help: ArgumentHelp("The node's folder.", valueName: "dir"))
+    @Option(help: ArgumentHelp("The node's data directory.", valueName: "dir"))
     var data: String?
 
-    @Option(help: ArgumentHelp("The node's number in the cluster, 1 to 254.", valueName: "n"))
+    @Option(help: ArgumentHelp("The node's ID in the cluster, 1 to 254.", valueName: "n"))
     var id: String?
 
     @Option(help: ArgumentHelp("trace, debug, info, notice, warning, error or critical (default: notice).", valueName: "level"))

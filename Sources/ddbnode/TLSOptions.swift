@@ -4,34 +4,35 @@ import NodeConfig
 import SystemIO
 import TLS
 
-/// How a command reaches its node by TLS.
+/// The TLS options of the subcommands that connect to a node.
 struct TLSOptions: ParsableArguments {
     private static let fileBytesMax = 1 << 20
 
-    @Flag(help: "Encrypt the connection; a data folder's needs none.")
+    @Flag(help: "Encrypt the connection. Not needed when connecting through a data directory.")
     var tls = false
 
     @Option(
         name: .customLong("tls-authorities"),
         help: ArgumentHelp(
-            "Go on only where the node's certificate names the host and one of these vouches for it: a PEM file, such as a copy of the node's certificate.pem.",
+            "Verify the node's certificate and host name against the CAs in this PEM file, such as a copy of the node's certificate.pem.",
             valueName: "file"))
     var authorities: String?
 
-    @Option(name: .customLong("tls-certificate"), help: ArgumentHelp("Say who you are by this certificate, a PEM file.", valueName: "file"))
+    @Option(name: .customLong("tls-certificate"), help: ArgumentHelp("Authenticate with this client certificate (PEM).", valueName: "file"))
     var certificate: String?
 
-    @Option(name: .customLong("tls-key"), help: ArgumentHelp("The certificate's key, a PEM file.", valueName: "file"))
+    @Option(name: .customLong("tls-key"), help: ArgumentHelp("The client certificate's private key (PEM).", valueName: "file"))
     var key: String?
 
     @Option(
-        help: ArgumentHelp("Be an operator by the cluster's secret, which is in this file; also while the database is down.", valueName: "file"))
+        help: ArgumentHelp("Authenticate as an operator with the cluster secret in this file. Works even if the database is down.", valueName: "file")
+    )
     var secretFile: String?
 
     func validate() throws {
-        if (certificate == nil) != (key == nil) { throw ValidationError("--tls-certificate and --tls-key go together.") }
+        if (certificate == nil) != (key == nil) { throw ValidationError("--tls-certificate and --tls-key must be given together.") }
         if secretFile != nil, authorities != nil || certificate != nil {
-            throw ValidationError("--secret-file proves both sides to each other: leave --tls-authorities and --tls-certificate out.")
+            throw ValidationError("--secret-file authenticates both sides and cannot be combined with --tls-authorities or --tls-certificate.")
         }
     }
 

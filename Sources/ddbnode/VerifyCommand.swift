@@ -3,41 +3,43 @@ import ClusterModel
 import Console
 import TextProtocol
 
-/// `ddbnode verify host:port [database[.table]]`: whether all nodes hold the same.
+/// `ddbnode verify host:port [database[.table]]`: checks that all nodes have the same data.
 struct VerifyCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "verify",
-        abstract: "Compare every node's tables with the master's, row by row, while all go on.",
+        abstract: "Compare every node's tables with the master's, row by row, while the cluster stays online.",
         discussion: """
-            The node asks all the others; which one it is does not matter. The result goes to standard output, a line a table and node; \
-            a summary, and on a terminal how far it is, to standard error. Ending this command ends the verification.
+            Any node can coordinate the check. Results go to standard output, one line per table and node. The summary goes to standard \
+            error, as does progress on a terminal. Interrupting this command cancels the verification.
 
             EXIT CODES:
-              0  nothing differs, and all could be compared but what can't be by its nature (skipped: tables without transactions, sequences)
-              1  something differs
-              2  wrong command line
-              3  nothing differs in what was compared, but a node or a table could not be
+              0  no differences (non-transactional tables and sequences are skipped)
+              1  differences found
+              2  invalid command line
+              3  no differences found, but a node or table could not be compared
             """)
 
-    @Argument(help: ArgumentHelp("The node; by its data folder without an account.", valueName: "host:port or folder"), transform: readPlace)
+    @Argument(
+        help: ArgumentHelp("The node's address, or its data directory, which needs no login.", valueName: "host:port or directory"),
+        transform: readPlace)
     var place: NodePlace
 
-    @Argument(help: ArgumentHelp("Compare only this (default: everything).", valueName: "database[.table]"), transform: readScope)
+    @Argument(help: ArgumentHelp("The database or table to compare (default: everything).", valueName: "database[.table]"), transform: readScope)
     var scope: VerifyScope?
 
     @Option(help: ArgumentHelp("table, tsv or vertical (default: table on a terminal, else tsv).", valueName: "format"), transform: readTextFormat)
     var format: OutputFormat?
 
-    @Option(help: "The MariaDB account to log in as, where the node asks for one.")
+    @Option(help: "The MariaDB account to log in as, if the node requires authentication.")
     var user: String?
 
-    @Option(help: ArgumentHelp("A file with the account's password, which only its owner may open.", valueName: "file"))
+    @Option(help: ArgumentHelp("A file that contains the account's password. It must be accessible only to its owner.", valueName: "file"))
     var passwordFile: String?
 
     @OptionGroup var encryption: TLSOptions
 
     func validate() throws {
-        if (passwordFile == nil) != (user == nil) { throw ValidationError("--user and --password-file go together.") }
+        if (passwordFile == nil) != (user == nil) { throw ValidationError("--user and --password-file must be given together.") }
     }
 
     func run() throws {
