@@ -5,7 +5,7 @@ package import NodeCore
 import NodeLogging
 package import Replication
 
-/// The end of the master's binlog, read once for all slaves that keep up with it.
+/// Reads the end of the master's binlog once and shares it among all slaves that are caught up.
 @LoopActor package final class BinlogFanout {
     private static let ringBytesMax = 4 << 20
 
@@ -14,19 +14,19 @@ package import Replication
     private var ring = EventRing(after: .start, bytesMax: 0)
     private var followers: [SlaveFeed] = []
     private var isPaused = false
-    /// Commits wait for what the slaves say, so it reads on though there is no slave.
+    /// Whether to keep reading without any slave, because commits wait for acknowledgements.
     private var readsAlways = false
     private var holdsCommits = false
-    /// What no other node takes, so that commits wait for good; nil: nothing.
+    /// A description of a GTID gap that no other node accepts, which blocks commits permanently. Nil if there is no gap.
     package private(set) var gap: String?
-    /// Whether the database is set up for it.
+    /// Returns whether the database is configured, so that reading may begin.
     private var mayBegin: @LoopActor () -> Bool = { true }
-    /// The master's binlog is read up to here, and so on its disk.
+    /// Called with the position up to which the master's binlog has been read, and is therefore durable.
     package var reached: (@LoopActor (Position) -> Void)?
 
     package init(_ context: NodeContext) { self.context = context }
 
-    /// From here on commits wait for `release(upTo:)`, or with `holds` false are only counted. `position`: nothing up to there waits.
+    /// Makes commits after `position` wait for `release(upTo:)`. If `holds` is false, they are only counted.
     func holdCommits(after position: Position, holds: Bool, mayBegin: @escaping @LoopActor () -> Bool) {
         guard !readsAlways || holdsCommits != holds else { return }
         leaveAll()
@@ -36,7 +36,7 @@ package import Replication
         begin(after: position)
     }
 
-    /// What the server sends over the old connection, and whether it listens there, can't be relied on any more.
+    /// Reopens the stream, because the server can no longer be trusted to send events or accept acknowledgements on the old connection.
     func readAgain() {
         guard stream != nil else { return }
         leaveAll()
@@ -45,7 +45,7 @@ package import Replication
 
     package func release(upTo position: Position) { stream?.release(upTo: position) }
 
-    /// Commits wait no more.
+    /// Releases the waiting commits and stops blocking new ones.
     func letCommitsGo() {
         guard readsAlways, let stream else { return }
         stream.release(upTo: stream.last)
@@ -55,7 +55,7 @@ package import Replication
         if !followers.isEmpty { begin(after: position) }
     }
 
-    /// Ends the stream: every slave reads by itself until it comes upon the next one.
+    /// Ends the shared stream. Each slave uses its own reader until it reaches the next shared stream.
     private func leaveAll() {
         end()
         for feed in followers { feed.leaveIfBehind() }
@@ -63,10 +63,10 @@ package import Replication
 
     // MARK: Slaves
 
-    /// A slave is to be fed, now or once it has caught up.
+    /// Registers a slave, which joins the shared stream now or once it has caught up.
     package func add(_ feed: SlaveFeed, after position: Position) {
         followers.append(feed)
-        // A node that has just started may not know yet how long its binlog is. What waits is asked for again, whatever slaves have of it.
+        // A node that just started may not know its binlog's end yet. Waiting commits are always read again, even if the slaves have them.
         if stream == nil { begin(after: holdsCommits ? context.applied.value : max(position, context.applied.value)) }
     }
 
@@ -75,18 +75,18 @@ package import Replication
         if followers.isEmpty, !readsAlways { end() } else { makeRoom() }
     }
 
-    /// Where a slave joins in that has all up to `position`; nil when it must read the binlog itself for now.
+    /// Returns the batch at which a slave at `position` joins, or nil if the slave must read the binlog itself for now.
     package func follower(of position: Position) -> Int? { stream == nil ? nil : ring.follower(of: position) }
 
     package func batch(_ number: Int) -> EventRing.Batch? { ring.batch(number) }
 
-    /// A slave at that batch was left behind.
+    /// Whether that batch is no longer buffered, which means a slave at it has fallen behind.
     func hasDropped(_ number: Int) -> Bool { stream == nil || number < ring.first }
 
-    /// What a slave must be told before the first event; empty when that comes by itself.
+    /// The format description that a slave needs before the first event. Empty if it is still to come in the stream.
     package var format: [UInt8] { stream?.format ?? [] }
 
-    /// A slave took some.
+    /// Called when a slave has consumed batches.
     package func advanced() { makeRoom() }
 
     // MARK: The stream
@@ -94,7 +94,7 @@ package import Replication
     private func begin(after position: Position) {
         ring = EventRing(after: position, bytesMax: Self.ringBytesMax)
         (isPaused, gap) = (false, nil)
-        // No slave's number, so no slave's own reading ends this one.
+        // Use this node's ID as the reader's server ID. It differs from every slave's, so a slave's own reader cannot displace this one.
         stream = BinlogStream(
             context, after: position, serverID: context.id.rawValue, gathers: !holdsCommits,
             BinlogStream.Reader(
@@ -105,7 +105,8 @@ package import Replication
         if let limit = context.applied.limit { stream?.release(upTo: limit) }
     }
 
-    /// Slaves may have a transaction before this node's disk does. That is safe where elections choose the master: after a power failure here, one that has it is elected.
+    /// Whether slaves may receive a transaction before it is durable here. This is safe with automatic elections: after a power failure
+    /// here, a node that has the transaction is elected.
     private var readsAhead: Bool { holdsCommits && context.electsByItself }
 
     private func take(_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool {
@@ -115,7 +116,7 @@ package import Replication
         return !isPaused
     }
 
-    /// Drops what the fastest slave has; who is slower reads from the binlog again.
+    /// Drops batches that the fastest slave has consumed. Slower slaves fall back to their own binlog reader.
     private func makeRoom() {
         let fastest = followers.compactMap(\.cursor).max() ?? ring.end
         var hasDropped = false

@@ -10,37 +10,37 @@ import NodeStorage
 import Replication
 import SystemIO
 
-/// The master's binlog from one position on, as frames for the link; a binlog reader that is lost is opened again where it was.
+/// Streams the master's binlog from a given position as link frames. A lost binlog reader is reopened at the same position.
 @LoopActor final class BinlogStream: TurnEndWork {
-    /// Who gets it.
+    /// The consumer's callbacks and options.
     package struct Reader {
-        /// False pauses the stream until `resume()`.
+        /// Consumes a frame. Returning false pauses the stream until `resume()`.
         package let take: @LoopActor (_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool
-        /// Told of each whole transaction; true ends the stream behind it.
+        /// Called after each complete transaction. Returning true ends the stream there.
         var isEnough: @LoopActor (Position) -> Bool = { _ in false }
-        /// Commits wait for `release(upTo:)`.
+        /// Whether commits wait for `release(upTo:)`.
         package var holdsCommits = false
-        /// What is written comes before the database has synced it.
+        /// Returns whether to deliver transactions before the database has synced them.
         var readsAhead: @LoopActor () -> Bool = { false }
-        /// The database has everything up to there on its disk.
+        /// Called with the position up to which the binlog is durable.
         package var synced: @LoopActor (Position) -> Void = { _ in }
-        /// The database left numbers out before a commit that waits: no other node takes that one.
+        /// Called when the database skipped sequence numbers before a waiting commit. No other node accepts that transaction.
         package var skipped: @LoopActor (String) -> Void = { _ in }
-        /// Whether the database is set up for it.
+        /// Returns whether the database is configured, so that reading may begin.
         var mayBegin: @LoopActor () -> Bool = { true }
-        /// The master's binlog does not hold what comes next, or can't be shipped.
+        /// Called when the master's binlog lacks the next transaction or cannot be shipped.
         package let gone: @LoopActor (String) -> Void
     }
 
     private enum Rest {
         case leftOut
-        /// With `ends`, that transaction is whole behind the last of them.
+        /// If `ends` is set, the last piece completes that transaction.
         case shipped(ends: GTID?, wantsAck: Bool)
     }
 
     private static let batchBytes = 64 << 10
     private static let retryMs = 250
-    /// Beyond this rate a pause behind each batch makes the next one larger: what a batch costs, it costs on every node.
+    /// Above this transaction rate, pause after each batch so that the next is larger. Every node pays the per-batch overhead.
     private static let gathersFromPerSecond = 1000
     private static let gatherMs = 5
 
@@ -49,10 +49,10 @@ import SystemIO
     private var reader: Reader?
     private var binlog: BinlogReader?
     private var groups = GroupTracker()
-    /// A large event comes in pieces: what becomes of those that are still to come.
+    /// The handling of the remaining pieces of a large event.
     private var rest: Rest?
     private var places = CommitPlaces()
-    /// Everything up to here was released.
+    /// The position up to which commits have been released.
     private var released = Position.start
     private var batch = EventsFrame()
     private var isFlushAsked = false
@@ -62,18 +62,19 @@ import SystemIO
     private var isGathering = false
     private var retry: TimerID?
     private let first: Position
-    /// Where the binlog reader at hand began.
+    /// The position at which the current binlog reader started.
     private var start = Position.start
-    /// The last whole transaction that was read.
+    /// The last complete transaction read.
     package private(set) var last: Position
     private var tail: BinlogTail?
     private var mayReadAhead = true
-    /// The last whole transaction that the database sent, and so has synced; and the last of these that the slave was told of.
+    /// The last complete transaction that the database sent, and has therefore synced, and the last such position reported to the consumer.
     private var (synced, told) = (Position.start, Position.start)
-    /// The newest description of the events' format.
+    /// The newest format description event.
     package private(set) var format: [UInt8] = []
 
-    /// `serverID` must be unlike that of any other reader of the database. `gathers`: made for one who has what came so far.
+    /// `serverID` must differ from that of every other binlog reader. `gathers` enables batching under load, for a consumer that is caught
+    /// up.
     package init(_ context: NodeContext, after position: Position, serverID: UInt32, gathers: Bool, _ reader: Reader) {
         self.context = context
         self.serverID = serverID
@@ -91,14 +92,14 @@ import SystemIO
         places.reset()
         tail?.leave()
         mayGoOn = true
-        // What waits is asked for again only by who reads it again.
+        // The database requests an acknowledgement for a waiting commit again only if the new reader reads that commit again.
         start = reader.holdsCommits ? min(last, max(released, first)) : last
         binlog = BinlogReader(
             context.loop, target, after: start, serverID: serverID, name: "ddbnode-feed-\(serverID)", semiSync: reader.holdsCommits
         ) { [weak self] event, wantsAck in
             self?.take(event, wantsAck) ?? false
         } more: { [weak self] piece, isLast in
-            self?.takeMore(piece, isLast) ?? false
+            self?.receivePiece(piece, isLast) ?? false
         } ended: { [weak self] end in
             self?.readerEnded(end)
         }
@@ -114,7 +115,8 @@ import SystemIO
         do throws(BinlogError) {
             return try judge(event, wantsAck)
         } catch .groupInterrupted {
-            // The database died while it wrote that transaction; its recovery began a new file. The slave drops the part it has.
+            // The database crashed while writing that transaction, and recovery started a new file. The slave drops the partial
+            // transaction.
             do throws(BinlogError) { return try judge(event, wantsAck) } catch { return refuse(error) }
         } catch {
             return refuse(error)
@@ -146,8 +148,8 @@ import SystemIO
         }
     }
 
-    /// More of the event that was begun.
-    private func takeMore(_ piece: UnsafeRawBufferPointer, _ isLast: Bool) -> Bool {
+    /// Handles a further piece of a large event.
+    private func receivePiece(_ piece: UnsafeRawBufferPointer, _ isLast: Bool) -> Bool {
         let rest = rest
         if isLast { self.rest = nil }
         guard case .shipped(let ends, let wantsAck)? = rest else { return true }
@@ -155,7 +157,7 @@ import SystemIO
         return end(ends, piece, isMore: true, wantsAck)
     }
 
-    /// The transaction is whole with these bytes.
+    /// Completes the transaction with these bytes.
     private func end(_ gtid: GTID, _ bytes: UnsafeRawBufferPointer, isMore: Bool = false, _ wantsAck: Bool) -> Bool {
         last = Position(gtid)
         isSynced(last)
@@ -168,18 +170,18 @@ import SystemIO
         return false
     }
 
-    /// The database gives out consecutive numbers; where it was told to leave some out, what is between is in no binlog.
+    /// Checks for a GTID gap. Sequence numbers are consecutive unless the database was told to skip some, which are then in no binlog.
     private func follow(_ gtid: GTID) throws(BinlogError) {
-        // Of another domain the slaves say what is wrong.
+        // The slaves report transactions of other domains themselves.
         guard gtid.domain == 0, !last.isFollowed(by: gtid) else { return }
         let gap = BinlogError.gap(gtid, after: last)
-        // Commits wait for this one: the slaves refuse it, and hear of the gap from streams of their own.
+        // Commits depend on this stream, so it continues. The slaves reject the transaction and learn of the gap from their own streams.
         guard reader?.holdsCommits ?? false else { throw gap }
-        context.log.error("the binlog has a gap, which no slave takes", ["why": gap.description])
+        context.log.error("the binlog has a GTID gap, which no slave accepts", ["why": gap.description])
         reader?.skipped(gap.description)
     }
 
-    /// What was read before the binlog reader was lost, or ahead of it; nil: it is new.
+    /// Skips an event that was already read, by an earlier binlog reader or by read-ahead. Returns nil if the event is new.
     private func readAgain(_ step: EventStep, _ wantsAck: Bool) -> Bool? {
         let gtid: GTID? =
             switch step {
@@ -209,17 +211,18 @@ import SystemIO
             tail = try BinlogTail(context.loop, directory: context.directory.path + "/mariadb") { [weak self] in self?.readAhead() }
         } catch {
             mayReadAhead = false
-            context.log.warning("slaves get transactions only once this node's disk has them", ["why": "\(error)"])
+            context.log.warning(
+                "binlog read-ahead is disabled; slaves receive transactions only after this node has synced them", ["why": "\(error)"])
         }
     }
 
-    /// A transaction that was begun is not yet read to its end.
+    /// Whether a transaction is only partly read.
     private var isWithin: Bool {
         if case .shipped? = rest { return true }
         return groups.openGroup.map { $0.sequence > last.sequence } ?? false
     }
 
-    /// Reads what the database has not sent yet.
+    /// Reads transactions from the binlog file that the database has not sent yet.
     private func readAhead() {
         guard let tail, let reader, mayGoOn, !isWithin, reader.readsAhead() else { return }
         tail.read { gtid, events in
@@ -229,13 +232,13 @@ import SystemIO
         }
     }
 
-    /// The database's commit of this transaction waits.
+    /// Records that the database's commit of this transaction waits for an acknowledgement.
     private func waits(_ position: Position) {
         places.waits(position)
         if position <= released { release(upTo: released) }
     }
 
-    /// Enough nodes hold everything up to `position`: what waits for it is committed.
+    /// Lets the waiting commits up to `position` complete, because a quorum has them.
     package func release(upTo position: Position) {
         released = max(released, position)
         if let place = places.release(upTo: released) { binlog?.acknowledge(place) }
@@ -253,7 +256,7 @@ import SystemIO
         context.loop.atTurnEnd(self)
     }
 
-    /// Nothing after the hole may reach a slave, so the stream ends here.
+    /// Ends the stream, because nothing after the error may reach a slave.
     private func refuse(_ error: BinlogError) -> Bool {
         flush()
         let gone = reader?.gone
@@ -293,12 +296,12 @@ import SystemIO
             close()
             gone?(words)
         case .lost(let why), .refused(let why):
-            context.log.warning("the binlog's reader was interrupted; it begins again", ["reader": "\(serverID)", "why": why])
+            context.log.warning("the binlog reader was interrupted; restarting it", ["reader": "\(serverID)", "why": why])
             beginLater()
         }
     }
 
-    /// Goes on after `take` returned false.
+    /// Resumes the stream after `take` returned false.
     package func resume() {
         mayGoOn = true
         goOn()

@@ -10,22 +10,24 @@ import Replication
 import Telemetry
 import TextProtocol
 
-/// Holds the master's commits back until enough nodes have them on disk: counts the slaves' acknowledgements, and has the database wait for the count.
+/// Blocks the master's commits until a quorum has them on disk: counts the slaves' acknowledgements and makes the database wait for that
+/// count.
 ///
-/// The waiting is MariaDB's semi-synchronous replication in its AFTER_SYNC form, towards this node alone: a transaction is in the synced binlog, and
-/// neither committed nor visible, until the node acknowledges it.
+/// The wait uses MariaDB's semi-synchronous replication in AFTER_SYNC mode, with this node as the only semi-sync replica. A transaction is
+/// in the synced binlog, but neither committed nor visible, until the node acknowledges it.
 @LoopActor package final class CommitGate {
     package enum State: Equatable {
-        /// Commits wait for nobody.
+        /// Commits do not wait for other nodes.
         case open
-        /// Wanted, and the database not yet set up for it.
+        /// Commits must wait, but the database is not configured for that yet.
         case arming
         case armed
-        /// The database can't hold commits back: why. Clients hear of a write when it is on enough nodes; others may see it before.
+        /// The database cannot block commits, for the given reason. The writer's response waits for the quorum, but other clients may see
+        /// the write earlier.
         case afterCommit(String)
     }
 
-    /// A cluster whose slaves are all gone for less than this is not yet told to have lost them.
+    /// The grace period before a lost quorum is reported.
     private static let lossGraceMs = 1000
 
     private unowned let host: any LeadingHost
@@ -34,25 +36,25 @@ import TextProtocol
     package private(set) var tracker: QuorumTracker
     package private(set) var state = State.open
     private var isDatabaseUp = false
-    /// With a witness commits go through the gate even where they wait for this node alone, since the witness has to know who is in sync.
+    /// With a witness, commits pass through the gate even if they wait only for this node, because the witness must know the in-sync set.
     private var waitsAlways = false
     private var isClosed = false
-    /// When the slaves became too few, by the loop's clock; nil while they are enough.
+    /// The loop time at which the quorum was lost, or nil while enough slaves are reachable.
     private var lostSinceMs: Int?
-    private var isLossTold = false
-    /// The watermark must be here before clients are served: what the database held at its start.
+    private var isLossReported = false
+    /// The database's binlog position at startup. The watermark must reach it before clients are served.
     private var tail: Position?
     private var whenSafe: (@LoopActor (String?) -> Void)?
-    /// What this node's disk has and too few others, and since when in nanoseconds.
+    /// The positions that are durable here but not yet on a quorum, each with the time its wait began.
     private var waiting: Deque<(position: Position, sinceNs: UInt64)> = []
     private static let waitingMax = 1024
-    /// More is committed.
+    /// Called when the commit position advances.
     package var moved: (@LoopActor () -> Void)?
 
-    /// More is held by enough nodes, be commits made to wait for that or not.
+    /// Called when the quorum's watermark advances, whether or not commits wait for it.
     package var counted: (@LoopActor () -> Void)?
 
-    /// `marker`: the epoch's first entry, where it began with one.
+    /// - Parameter marker: the epoch's first log entry, if the epoch began with one.
     package init(_ host: any LeadingHost, _ fanout: BinlogFanout, marker: GTID?) {
         self.host = host
         self.fanout = fanout
@@ -63,7 +65,7 @@ import TextProtocol
 
     package var copies: Int { tracker.copies }
     package var isWanted: Bool { tracker.copies > 1 || waitsAlways }
-    /// No commit passes by the gate, and no client hears of one before it may.
+    /// Whether every commit goes through the gate, so that no client gets a response too early.
     package var isHolding: Bool {
         switch state {
         case .armed, .afterCommit: isDatabaseUp
@@ -78,13 +80,14 @@ import TextProtocol
 
     // MARK: The database
 
-    /// Before clients are served: what waits is set up, and what the database holds already is on enough nodes. `done` hears what is wrong.
+    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving clients. `done` receives an error message
+    /// or nil.
     package func databaseIsUp(binlog: Position, done: @escaping @LoopActor (String?) -> Void) {
         guard !isClosed else { return done("this node is no longer master") }
         isDatabaseUp = true
         guard isWanted else {
             guard context.settings.database.mode == .external else { return done(nil) }
-            // Set up by an earlier run, nobody would acknowledge its commits.
+            // If an earlier run left semi-sync enabled, nothing would acknowledge the commits.
             return context.control.query("SET GLOBAL rpl_semi_sync_master_enabled=OFF") { _ in done(nil) }
         }
         arm(after: binlog) { [self] problem in
@@ -105,11 +108,11 @@ import TextProtocol
         if case .armed = state { state = .arming }
     }
 
-    /// What the node waits for before it serves, or its commits wait for in vain; nil when it is not the slaves.
+    /// A message explaining why serving or committing is blocked on the slaves, or nil if it is not.
     var waitingWords: String? {
         if let gap = fanout.gap {
-            return "Writes wait for good on this master: \(gap), since somebody set gtid_seq_no, and no other node takes that. "
-                + "Kill this node, say .promote on another one, and start this one again: it takes back what nobody was told is written."
+            return "Writes are blocked permanently on this master: \(gap), because a client set gtid_seq_no, and no other node accepts the gap. "
+                + "Kill this node, run .promote on another one, and restart this one: it rolls back the writes that were never acknowledged."
         }
         guard let tail, whenSafe != nil, tracker.watermark < tail else { return nil }
         return "This master serves once \(copies) nodes hold what it has (\(tail)); they are known to hold \(tracker.watermark)."
@@ -124,15 +127,15 @@ import TextProtocol
         state = .arming
         context.applied.limit = tracker.watermark
         context.control.queries(Self.settings) { [self] result in
-            // A node was removed meanwhile, and what was asked of the database after this undoes it.
+            // A node was removed in the meantime, and a statement queued after these disables semi-sync again.
             guard isWanted else { return done(nil) }
             switch result {
             case .success: state = .armed
             case .failure(let error) where !error.lostConnection && context.settings.database.mode == .external:
                 context.log.warning(
-                    "the database can't hold commits back, so others may see a write before enough nodes have it", ["why": "\(error)"])
+                    "the database can't block commits, so other clients may see a write before a quorum has it", ["why": "\(error)"])
                 state = .afterCommit("\(error)")
-            case .failure(let error): return done("the database could not be made to hold commits back: \(error)")
+            case .failure(let error): return done("semi-synchronous replication could not be enabled on the database: \(error)")
             }
             _ = tracker.ownIsDurable(to: position)
             let holds = state == .armed
@@ -149,9 +152,9 @@ import TextProtocol
         done(nil)
     }
 
-    // MARK: Who counts
+    // MARK: Quorum configuration
 
-    /// Whose copies count from now on, and how many are needed. `always`: also where that is this node's alone.
+    /// Sets the nodes whose copies count and how many copies are required. With `always`, commits wait even if only this node counts.
     package func configure(voters: Set<NodeID>, copies: Int, always: Bool = false) {
         let wasWanted = isWanted
         waitsAlways = always
@@ -161,8 +164,8 @@ import TextProtocol
                 isWanted ? "commits wait for other nodes from now on" : "commits wait for no other node from now on", ["nodes": "\(copies)"])
         }
         if isWanted, !wasWanted {
-            // All that was committed until now was so by the rule of its time.
-            // In one step with the limit: clients' writes are answered meanwhile.
+            // Earlier commits were valid under the previous quorum rule. Read the position and set the limit atomically, because client
+            // writes are being answered concurrently.
             tracker.assume(isDatabaseUp ? context.applied.beginLimit() : context.applied.value)
             if isDatabaseUp { armRunning() }
         } else if !isWanted, wasWanted {
@@ -172,7 +175,7 @@ import TextProtocol
     }
 
     private func armRunning() {
-        // It would set a limit to what the database shows that nobody lifts again.
+        // After closing, this would set a limit on the applied position that is never lifted.
         guard !isClosed else { return }
         context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
             guard !isClosed, isWanted, isDatabaseUp, state == .open else { return }
@@ -188,15 +191,15 @@ import TextProtocol
         }
     }
 
-    /// Somebody else changed how the database holds commits, or what its log looks like: it is set up again, and its log read from a new connection, since
-    /// the server may no longer listen on the old one.
+    /// Configures the database again after an external change to its semi-sync or binlog settings. The binlog is read over a new
+    /// connection, because the server may no longer accept acknowledgements on the old one.
     package func setUpAgain() {
         switch state {
         case .arming: return
         case .open, .afterCommit: fanout.readAgain()
         case .armed:
             state = .open
-            // Begins once it is set up.
+            // The new reader starts once the database is configured.
             fanout.readAgain()
             armRunning()
         }
@@ -204,10 +207,10 @@ import TextProtocol
 
     private func openUp() {
         context.applied.limit = nil
-        // First let go what waits, then wait no more: switched off, the database would commit what nobody counted.
+        // Release the waiting commits before disabling semi-sync. Otherwise the database would commit transactions that were never counted.
         fanout.letCommitsGo()
-        (state, lostSinceMs, isLossTold, waiting) = (.open, nil, false, [])
-        // Slaves wait for nobody either, and hear of it at once when that changes again.
+        (state, lostSinceMs, isLossReported, waiting) = (.open, nil, false, [])
+        // The slaves stop waiting for the commit position too, and are notified immediately if that changes again.
         moved?()
         guard isDatabaseUp else { return }
         context.control.query("SET GLOBAL rpl_semi_sync_master_enabled=OFF") { _ in }
@@ -215,7 +218,7 @@ import TextProtocol
 
     // MARK: Counting
 
-    /// The node's own disk has the log up to there.
+    /// Records that the log is durable on this node up to `position`.
     package func written(_ position: Position) {
         if isWanted, ownDurable < position, waiting.count < Self.waitingMax { waiting.append((position, EventLoop.now())) }
         if tracker.ownIsDurable(to: position) { watermarkMoved() }
@@ -237,7 +240,7 @@ import TextProtocol
         moved?()
     }
 
-    /// This node leads no more: nothing waits here.
+    /// Closes the gate because this node is no longer the leader.
     package func close() {
         isClosed = true
         isDatabaseUp = false
@@ -245,21 +248,21 @@ import TextProtocol
         context.applied.limit = nil
     }
 
-    // MARK: Loss
+    // MARK: Quorum loss
 
-    /// `reachable`: the slaves that are connected and receive.
+    /// Detects the loss or recovery of the quorum. `reachable` contains the slaves that are connected and receiving.
     package func look(reachable: Set<NodeID>) {
         guard isWanted, tracker.isLost(reachable: reachable) else {
             if let since = lostSinceMs, isQuorumLost {
                 context.log.record(
                     "enough nodes are within reach again", ["nodes": "\(copies)", "without_writes_ms": "\(EventLoop.nowMs() - since)"])
             }
-            (lostSinceMs, isLossTold) = (nil, false)
+            (lostSinceMs, isLossReported) = (nil, false)
             return
         }
         lostSinceMs = lostSinceMs ?? EventLoop.nowMs()
-        if !isLossTold, isQuorumLost {
-            isLossTold = true
+        if !isLossReported, isQuorumLost {
+            isLossReported = true
             context.log.record(
                 "too few nodes are within reach: writes are refused", ["needed": "\(copies)", "reachable": "\(reachable.count + 1)"], as: .error)
         }
@@ -267,15 +270,15 @@ import TextProtocol
 
     var isQuorumLost: Bool { lostSinceMs.map { EventLoop.nowMs() - $0 >= Self.lossGraceMs } ?? false }
 
-    /// What a write is told that would only wait.
+    /// The error for a write that would only block because the quorum is lost.
     var lossError: ReplyError? {
         guard isQuorumLost else { return nil }
         return ReplyError(
             .noQuorum,
-            "a write must be on \(copies) nodes and too few are within reach, so this was not run; .nodes tells which are away\(host.readsWords)")
+            "a write must be on \(copies) nodes and too few are within reach, so this was not run; .nodes shows which are away\(host.readsWords)")
     }
 
-    /// In words, for `.status`.
+    /// The gate's state as `.status` shows it.
     package var words: String {
         switch state {
         case .open: "open: commits wait for no slave"

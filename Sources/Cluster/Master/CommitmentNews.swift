@@ -3,11 +3,12 @@ package import EventLoop
 import NodeCore
 import Replication
 
-/// When slaves hear how much is committed: at the turn's end, and under a heavy load a little later, for many transactions at once.
+/// Schedules the broadcast of the commit position to the slaves: at the end of the loop turn, or after a short batching delay under heavy
+/// load.
 ///
-/// It wakes every slave's node and every slave's database, and no commit waits for it.
+/// Each broadcast wakes every slave's node and database, and no commit waits for it.
 @LoopActor package final class CommitmentNews: TurnEndWork {
-    /// Beyond this rate one message tells of what came in this time.
+    /// Above this transaction rate, one message covers all commits within `gatherMs`.
     private static let gathersFromPerSecond = 1000
     private static let gatherMs = 4
 
@@ -23,19 +24,19 @@ import Replication
         self.tell = tell
     }
 
-    /// So much is committed now.
+    /// Records a new commit position.
     package func moved(to commitment: Commitment) {
         defer { before = commitment }
-        // Before anything is sent that has to wait.
+        // The slaves must learn of the limit before they receive any transaction that has to wait for it.
         if case .upTo = commitment, before == .all { return turnEnded() }
-        guard case .upTo(let position) = commitment, case .upTo(let last)? = before else { return tellAtTurnEnd() }
+        guard case .upTo(let position) = commitment, case .upTo(let last)? = before else { return broadcastAtTurnEnd() }
         if last < position { rate.count(Int(min(position.sequence - last.sequence, 1 << 32)), nowMs: EventLoop.nowMs()) }
-        guard rate.perSecond >= Self.gathersFromPerSecond else { return tellAtTurnEnd() }
+        guard rate.perSecond >= Self.gathersFromPerSecond else { return broadcastAtTurnEnd() }
         guard timer == nil, !isAtTurnEnd else { return }
         timer = loop.after(milliseconds: Self.gatherMs) { [weak self] in self?.turnEnded() }
     }
 
-    private func tellAtTurnEnd() {
+    private func broadcastAtTurnEnd() {
         guard !isAtTurnEnd else { return }
         isAtTurnEnd = true
         loop.atTurnEnd(self)

@@ -7,30 +7,32 @@ import NodeLogging
 import PeerTransport
 import TextProtocol
 
-/// Members without a link to their master.
+/// Handling of members that have no link to the master.
 extension MasterRole {
-    /// Tells them who leads; and takes out those that are gone for good.
+    /// Announces the leader to disconnected members, and removes those that are permanently gone.
     func lookAfterAbsent() {
         for member in membershipDriver.others where !slaves.contains(where: { $0.member?.id == member.id }) {
             host.elections.announce(to: member.id, byForce: isOutnumbered)
             lookForRival(member.id)
-            if isGhost(member) { replace(member) }
+            if isStale(member) { replace(member) }
         }
     }
 
-    /// Another node has its address, of another data folder: its own is lost, or it would say where it is now.
-    private func isGhost(_ member: Member) -> Bool {
+    /// Whether the member is silent and another node now has its address. Its data directory is then lost, or it would have reported a new
+    /// address.
+    private func isStale(_ member: Member) -> Bool {
         let silentMs = EventLoop.nowMs() - (lastHeardMs[member.id] ?? membershipDriver.beganMs)
         return silentMs > context.settings.replication.peerTimeoutMs && successor(of: member) != nil
     }
 
-    /// Who answers at its address, and counts by now for whatever it may count for.
+    /// Returns the member that is connected from this member's address and whose log matches the master's.
     private func successor(of member: Member) -> Member? {
         slaves.first { $0.isMatched && $0.member?.address == member.address }?.member.flatMap { membershipDriver.configuration.member($0.id) }
     }
 
-    /// Removes the ghost as `.remove` does. Its copy was counted for acknowledged writes, and is lost. So this is a change of its own, after the one that
-    /// let its successor vote: each change is refused until enough of the remaining nodes have the whole log.
+    /// Removes the stale member as `.remove` does. Its lost copy counted toward acknowledged writes, so the removal is a separate
+    /// membership change, made after its successor became a voter. Each change is refused until enough of the remaining nodes have the
+    /// whole log.
     private func replace(_ ghost: Member) {
         guard let successor = successor(of: ghost), successor.kind != .learner || ghost.kind == .learner else { return }
         let log = context.log
@@ -38,17 +40,18 @@ extension MasterRole {
             switch result {
             case .success:
                 log.record("a node took the place of another, whose data folder is gone", ["gone": "\(ghost.id)", "node": "\(successor.id)"])
-            case .failure(let error): log.info("a node that is gone is not taken out for good yet", ["node": "\(ghost.id)", "why": error.text])
+            case .failure(let error): log.info("a stale member can't be removed yet", ["node": "\(ghost.id)", "why": error.text])
             }
         }
     }
 
-    /// For `health`: what to do about a member that is away; empty: wait for it, or bring it back.
+    /// Advice for `health` about an unreachable member. Empty if the operator only needs to wait for the member or restart it.
     func remedyWords(_ id: NodeID) -> String {
         guard let member = membershipDriver.configuration.member(id), let successor = successor(of: member), successor.id != id else { return "" }
-        let begins = " (its data folder is gone: node \(successor.id) runs at its address"
+        let begins = " (its data directory is gone: node \(successor.id) runs at its address"
         guard membershipDriver.configuration.witness != nil else { return begins + ", and takes its place when it has all data)" }
         return begins
-            + ", and can't vote while there is a witness: .remove the witness, and start it in an empty folder when .nodes shows node \(id) no more)"
+            + ", and can't vote while there is a witness: .remove the witness, "
+            + "and start it in an empty data directory once .nodes no longer lists node \(id))"
     }
 }

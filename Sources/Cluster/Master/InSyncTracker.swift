@@ -7,14 +7,14 @@ import NodeCore
 import NodeLogging
 import PeerTransport
 
-/// The leader's side of a witness: finds out who keeps up, has the witness record that, and says who must hold a write.
+/// The leader's side of a witness: tracks the in-sync set, has the witness record it, and determines which nodes must hold a write.
 @LoopActor package final class InSyncTracker {
     private unowned let master: MasterRole
-    /// Nil without a witness; and with one, before commits wait for all data nodes for sure.
+    /// Nil if there is no witness, or until commits are certain to wait for all data nodes.
     private var machine: InSyncSet?
     private var isAsking = false
-    private var isLooking = false
-    /// When each data node was last heard that keeps up, by the loop's clock.
+    private var isReadingPosition = false
+    /// The loop time at which each data node with a matching log was last heard from.
     private var keptUpMs: [NodeID: Int] = [:]
 
     package init(_ master: MasterRole) { self.master = master }
@@ -24,16 +24,16 @@ import PeerTransport
     private var context: NodeContext { master.context }
     private var configuration: Configuration { master.membershipDriver.configuration }
 
-    /// All of these must hold a write; nil: there is no witness, and `replication.acks` says how many must.
+    /// The nodes that must all hold a write. Nil if there is no witness, in which case `replication.acks` sets the number.
     package var counted: [NodeID]? { machine?.counted ?? (configuration.witness == nil ? nil : configuration.holders) }
 
-    /// Whether who is away is left out shortly, so that writes need only wait for that.
+    /// Whether an unreachable node will soon be dropped from the in-sync set, so that writes only need to wait for that.
     var mayShrink: Bool {
         guard machine != nil, let witness = configuration.witness else { return false }
         return master.slaves.contains { $0.member?.id == witness && $0.isMatched }
     }
 
-    /// As `.status` tells it.
+    /// The in-sync set as `.status` shows it.
     package var words: String {
         guard let counted else { return "-" }
         let list = counted.map { "\($0)" }.joined(separator: ",")
@@ -41,23 +41,24 @@ import PeerTransport
         return "\(list), the witness is to record \(pending.members.map { "\($0)" }.joined(separator: ","))"
     }
 
-    // MARK: Beginning, ending
+    // MARK: Starting and stopping
 
-    /// A node was elected, and nothing is committed in its epoch before all that count have the marker.
+    /// Starts tracking after an election. Nothing is committed in the epoch until all counted nodes have the marker.
     package func begin(marker: GTID) {
         guard configuration.witness != nil else { return }
         machine = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), configuration: configuration)
     }
 
-    /// A witness joined a master that already serves. Some commits before this may have waited for nobody; they must reach every node of the in-sync set first.
+    /// Starts tracking when a witness joins a serving master. Earlier commits may not have waited for any node, so they must first reach
+    /// the whole in-sync set.
     private func beginWhenCommitsWait() {
-        guard let witness = configuration.witness, master.role == .master, master.gate.isHolding, !isLooking else { return }
-        // One that does not know the cluster yet could not vote.
+        guard let witness = configuration.witness, master.role == .master, master.gate.isHolding, !isReadingPosition else { return }
+        // A witness that has not stored the member list could not vote.
         guard master.membershipDriver.installedBy.contains(witness) else { return }
-        isLooking = true
+        isReadingPosition = true
         context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [weak self] result in
             guard let self else { return }
-            self.isLooking = false
+            self.isReadingPosition = false
             guard self.isLeading, self.machine == nil, self.configuration.witness != nil, self.master.gate.isHolding,
                 case .success(let found) = result,
                 let end = Position(list: found["binlog"] ?? "")
@@ -67,7 +68,7 @@ import PeerTransport
         }
     }
 
-    /// The list of members is another one, or more nodes have it.
+    /// Called when the member list has changed or more nodes have stored it.
     func membersChanged() {
         guard machine != nil, configuration.witness == nil else { return }
         machine?.witnessLeft()
@@ -81,11 +82,11 @@ import PeerTransport
 
     // MARK: Counting
 
-    /// Called with each heartbeat, and when the leader's own disk has more.
+    /// Updates the in-sync set. Called at each heartbeat and whenever more of the leader's log is durable.
     func review() {
         guard machine != nil else { return beginWhenCommitsWait() }
         perform(machine?.foundInSync(keepingUp(), quorum: master.gate.tracker, listHolders: master.membershipDriver.installedBy) ?? [])
-        // Once more: it may not have been answered.
+        // Resend the request, in case it was not answered.
         ask()
     }
 
@@ -102,7 +103,7 @@ import PeerTransport
             switch action {
             case .count: master.configureGate()
             case .record(let record):
-                context.log.notice("the witness is to record who is in sync", ["nodes": record.members.map { "\($0)" }.joined(separator: ",")])
+                context.log.notice("asking the witness to record the in-sync set", ["nodes": record.members.map { "\($0)" }.joined(separator: ",")])
                 ask()
             }
         }

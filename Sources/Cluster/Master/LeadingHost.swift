@@ -7,38 +7,38 @@ package import Snapshots
 package import SystemIO
 package import TextProtocol
 
-/// What leading asks of the node that does it, and has it do.
+/// The services and callbacks that the master role needs from its node.
 @LoopActor package protocol LeadingHost: AnyObject {
     var context: NodeContext { get }
     var elections: ElectionDriver { get }
     var snapshots: SnapshotServer { get }
-    /// Links whose other end has not proven who it is.
+    /// Limits the links whose peer has not authenticated yet.
     var unproven: Doorstep { get }
-    /// What is kept of transactions with ids.
+    /// The store for the outcomes of transactions with IDs.
     var transactionIDs: any TransactionIDKeeper { get }
-    /// Why clients' statements can't run now; nil when they can.
+    /// The reason client statements cannot run now, or nil if they can.
     var notReady: ReplyError? { get }
-    /// Why the cluster is not well, as `health` says it; nil if it is.
+    /// The cluster's problem as `health` reports it, or nil if the cluster is healthy.
     var clusterProblem: String? { get }
     /// This node's own problems, whatever its role; nil if it has none.
     var ownProblem: String? { get }
-    /// For who could not write.
+    /// The suffix of a write refusal that says whether reads still work.
     var readsWords: String { get }
-    /// Of the database: it stands in what it writes.
+    /// The `server_id` under which the database logs its writes.
     var serverID: UInt32 { get }
     func isLeading(as master: MasterRole) -> Bool
-    /// The database was opened for writes.
+    /// Called when the database has been opened for writes.
     func becameMaster()
-    /// Without its list on disk a master leads nobody.
+    /// Called when the master cannot store its member list. It must not lead without one.
     func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem)
-    /// The list of members, made here.
+    /// Stores a member list that this master created.
     func keep(_ list: MemberList) throws(SystemError)
-    /// What that node forwarded for its clients is over.
+    /// Ends the sessions that the given slave forwarded for its clients.
     func slaveFellSilent(_ id: NodeID)
-    /// A slave's database was started: its tables in memory are empty.
+    /// Replicates the MEMORY tables again, because a slave's database restarted and its copies are empty.
     func spreadMemoryTables()
-    /// The database may not be able to do a master's work.
+    /// Checks whether the database can still do a master's work.
     func lookAtFitness()
-    /// The others live on, with that one as their master.
+    /// Steps down in favor of `rival`, which the other members follow as their master.
     func giveWay(to rival: NodeID)
 }

@@ -4,21 +4,21 @@ import NodeConfig
 package import NodeCore
 import Replication
 
-/// Puts the log's frames into a slave's link, no more of them at a time than leaves room for what must not wait.
+/// Flow control for a slave's link: limits the log bytes in flight, so that urgent frames such as heartbeats are not delayed.
 @LoopActor package final class LogFlow {
     private let channel: Channel
     private var window: FlightWindow
-    /// Handed in, and not sent to their end. Who hands them in stops at the first that is.
+    /// The frames that are not fully sent yet. The producer stops as soon as there is one.
     private var waiting: Deque<WaitingFrame> = []
     private var isSending = false
 
     package init(_ context: NodeContext, _ channel: Channel) {
         self.channel = channel
-        // Heartbeats come five times in an election timeout, and their answers must be here before that is over.
+        // Five heartbeats are sent per election timeout, and their responses must arrive before it expires.
         window = FlightWindow(goalMs: context.settings.failover.electionTimeoutMs / 5, bytesMax: context.settings.replication.sendBufferBytes)
     }
 
-    /// Nothing more is to be handed in before `taken` says so.
+    /// Whether the producer must stop writing until the slave acknowledges more bytes through `taken`.
     package var isFull: Bool { !waiting.isEmpty }
 
     package func write(_ frame: [UInt8]) {
@@ -29,7 +29,7 @@ import Replication
     }
 
     private func send() {
-        // A write may lead back here, when the system took all of it at once.
+        // A write can re-enter this function if the kernel accepts all the bytes at once.
         guard !isSending else { return }
         isSending = true
         defer { isSending = false }
@@ -42,10 +42,10 @@ import Replication
         }
     }
 
-    /// The slave has taken so many bytes in all; false: it can't have.
+    /// Records the total bytes that the slave has consumed. Returns false if that total is impossible.
     package func taken(_ total: UInt64) -> Bool { window.taken(upTo: total, nowMs: EventLoop.nowMs()) }
 
-    /// There may be room again. True: there is, and was none before.
+    /// Sends the queued frames if there is room. Returns true if the flow was full and no longer is.
     package func goOn() -> Bool {
         guard isFull, !isSending else { return false }
         send()

@@ -5,24 +5,24 @@ import NodeCore
 import NodeStorage
 import Replication
 
-/// A log from one position on, as frames for a link.
+/// A log read from a given position and encoded as link frames.
 @LoopActor protocol LogStream: AnyObject {
-    /// Goes on after `take` returned false.
+    /// Resumes the stream after `take` returned false.
     func resume()
     func close()
 }
 
 extension BinlogStream: LogStream {}
 
-/// Files of a log, read where that may wait, as frames for a link.
+/// Reads log files on a background queue and encodes them as link frames.
 @LoopActor final class FileStream: LogStream {
 
     private static let queue = DispatchQueue(label: "ddbnode.log-ship")
 
     private let loop: EventLoop
-    /// What is to be read next; nil: nothing more, for now.
+    /// Returns the next read operation, or nil if there is nothing to read for now.
     private let next: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogPiece)?
-    /// False pauses the stream until `resume()`.
+    /// Consumes a frame. Returning false pauses the stream until `resume()`.
     private let take: @LoopActor (_ frame: [UInt8], _ last: Position?) -> Bool
     private let failed: @LoopActor (String) -> Void
     private var isReading = false
@@ -39,10 +39,10 @@ extension BinlogStream: LogStream {}
         self.failed = failed
     }
 
-    /// All that there is was handed on.
+    /// Whether all available data has been delivered.
     var isAtEnd: Bool { !isReading && next() == nil }
 
-    /// There may be more.
+    /// Starts the next read if more data is available.
     package func pump() {
         guard !isClosed, !isReading, mayGoOn, let read = next() else { return }
         isReading = true
@@ -79,7 +79,7 @@ extension BinlogStream: LogStream {}
 }
 
 extension FileStream {
-    /// The journal from one position on: what a node that becomes master ships before its database has it.
+    /// Streams the journal after `position`. A new master ships this before its database has applied it.
     static func ofJournal(
         _ loop: EventLoop, _ journal: Journal, after position: Position, take: @escaping @LoopActor ([UInt8]) -> Bool,
         failed: @escaping @LoopActor (String) -> Void
@@ -97,7 +97,7 @@ extension FileStream {
             }, take: { frame, _ in take(frame) }, failed: failed)
     }
 
-    /// The binlog files of this node's database, which is down, from one position on, up to where the journal goes on.
+    /// Streams the binlog files of this node's stopped database, from `position` up to `end`, where the journal begins.
     static func ofBinlogFiles(
         _ loop: EventLoop, directory: String, after position: Position, upTo end: Position, take: @escaping @LoopActor ([UInt8], Position?) -> Bool,
         failed: @escaping @LoopActor (String) -> Void

@@ -13,7 +13,7 @@ import Snapshots
 import SystemIO
 package import TextProtocol
 
-/// What a node does that leads: admits slaves, ships its log to them, keeps everybody told; serves clients once its database has all of the log.
+/// The leader's role: admits slaves, ships the log and heartbeats to them, and serves clients once the database has applied the whole log.
 @LoopActor package final class MasterRole: ActiveRole {
     private static let linksMax = 256
     private static let roundsMax = 256
@@ -29,29 +29,29 @@ package import TextProtocol
     package private(set) lazy var inSync = InSyncTracker(self)
     package private(set) var takeover: TakeoverDriver?
     var forcedLead = ForcedLead()
-    /// The log while the database does not have it all.
+    /// The journal, which holds the log until the database has applied all of it.
     package var journal: Journal? { takeover?.replica.journal }
-    /// It is read by slaves that are slow.
+    /// The journal after the takeover, kept while slow slaves still read it.
     private var oldJournal: Journal?
-    /// Who wrote this master's log; nil before that is known.
+    /// The writers of this master's log, or nil until they are known.
     package private(set) var history: LogHistory?
-    private lazy var news = CommitmentNews(context.loop) { [unowned self] in tellCommitment() }
-    /// When each member whose link is gone was last heard, by the loop's clock.
+    private lazy var news = CommitmentNews(context.loop) { [unowned self] in broadcastCommitment() }
+    /// The loop time at which each disconnected member was last heard from.
     private(set) var lastHeardMs: [NodeID: Int] = [:]
     package var lag = LagTracker()
     private let poll: PositionPoll
     private var timer: TimerID?
     private var isStopped = false
-    /// When the last heartbeats were sent.
+    /// The send times of recent heartbeats, by round number.
     private var sentMs: [UInt64: Int] = [:]
     private var lastHeartbeatPosition = Position.start
-    /// What each member was last known to have.
+    /// Each member's last known received position.
     package var received: [NodeID: Position] = [:]
     package private(set) lazy var purge = BinlogPurge(context) { [unowned self] in dataNodes.map { received[$0.id] ?? .start }.min() ?? .start }
 
-    /// - Parameter replica: the database as it was until now, where this node was elected; nil: it is this node's own.
+    /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
     ///
-    /// Nil when no further epoch can be named.
+    /// Returns nil if the epoch numbers are exhausted.
     package init?(_ host: any LeadingHost, epoch: Epoch, takingOver replica: Replica?) {
         self.host = host
         let context = host.context
@@ -77,9 +77,9 @@ package import TextProtocol
         rounds.sendHeartbeat = { [unowned self] in sendHeartbeats() }
     }
 
-    /// To be called once the node knows of this role.
+    /// Starts the role. Call once the node has installed it.
     package func begin() {
-        // In the same turn in which this node began to lead: no link comes between.
+        // This runs in the same loop turn in which the node became leader, so no link can arrive in between.
         do throws(MembershipDriver.Problem) {
             try membershipDriver.begin(marker: takeover.map { Position($0.marker) } ?? .start)
         } catch {
@@ -93,12 +93,12 @@ package import TextProtocol
 
     package var role: Role { takeover == nil ? .master : .slave }
 
-    /// What this node's database was until it was elected, and still is.
+    /// The replica of a takeover in progress, if the takeover has not reconfigured the database yet.
     package var untouchedReplica: Replica? { takeover.flatMap { $0.isUntouched ? $0.replica : nil } }
-    /// The one that it had begun to make its own.
+    /// The replica of a takeover in progress, if the takeover has begun to reconfigure the database.
     package var touchedReplica: Replica? { takeover.flatMap { $0.isUntouched ? nil : $0.replica } }
 
-    /// The others that hold the log, or are about to.
+    /// The other members that hold the log or are about to.
     var dataNodes: [Member] { membershipDriver.others.filter { $0.kind != .witness } }
 
     func configureGate() {
@@ -107,7 +107,7 @@ package import TextProtocol
         } else {
             gate.configure(voters: Set(membershipDriver.configuration.holders).union([context.id]), copies: membershipDriver.copies)
         }
-        // Who was missing may not count any more.
+        // The unreachable nodes may no longer count toward the quorum.
         if gate.isQuorumLost { countReachable() }
     }
 
@@ -121,7 +121,7 @@ package import TextProtocol
 
     package func journalGrew() { for slave in slaves { slave.feed?.journalGrew() } }
 
-    /// The database is open: the log is its binlog from now on.
+    /// Completes the takeover. The database is open for writes, and its binlog is the log from now on.
     func tookOver() {
         oldJournal = takeover?.replica.journal
         takeover = nil
@@ -132,7 +132,7 @@ package import TextProtocol
         commitmentMoved()
     }
 
-    /// Once nobody reads it any more, the journal's files go.
+    /// Deletes the journal's files once no slave reads them.
     private func retireJournal() {
         guard let journal = oldJournal, !slaves.contains(where: { $0.feed?.isInJournal ?? false }) else { return }
         oldJournal = nil
@@ -141,7 +141,7 @@ package import TextProtocol
         }
     }
 
-    // MARK: RoleLife
+    // MARK: ActiveRole
 
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
         if let takeover { return takeover.replica.databaseIsUp(done) }
@@ -159,7 +159,7 @@ package import TextProtocol
         let ends = state.split(separator: ",").compactMap { GTID($0) }.filter { $0.server < WriterID.idleFirst }
         history = LogHistory(state: ends).led(by: host.serverID)
         var statements = ["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(host.serverID)"]
-        // It may have been started as a slave's.
+        // The database may have been started with a slave's settings.
         if context.settings.database.mode == .private { statements += Replica.durability }
         context.control.queries(statements) { [weak self] result in
             guard let self else { return }
@@ -175,7 +175,7 @@ package import TextProtocol
                         done(problem)
                     }
                 }
-            case .failure(let error): done("the database could not be made a master's: \(error)")
+            case .failure(let error): done("the database could not be configured as a master: \(error)")
             }
         }
     }
@@ -185,7 +185,7 @@ package import TextProtocol
         host.transactionIDs.rest()
         gate.databaseIsDown()
         takeover?.replica.databaseIsDown()
-        // Where others can take over, they do; a recovery here takes longer.
+        // Resign if another node can take over, because failover is faster than crash recovery.
         if let takeover, !takeover.isUntouched { takeover.databaseFailed() } else if context.electsByItself { host.elections.resign(.databaseFailed) }
     }
 
@@ -213,20 +213,20 @@ package import TextProtocol
             let slave = try SlaveConnection(self, channel)
             slaves.append(slave)
             host.unproven.enter(slave, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak slave] _ in
-                slave?.close("it did not prove what it is in time")
+                slave?.close("it did not authenticate in time")
             }
             channel.handOver(to: slave)
             slave.begin(rest: rest)
         } catch {
-            context.log.error("a slave could not be answered", ["error": "\(error)"])
+            context.log.error("the handshake with a slave could not be started", ["error": "\(error)"])
             channel.close()
         }
     }
 
     package func admit(_ hello: Frame.Hello) throws(MembershipDriver.Problem) -> Member {
         let member = try membershipDriver.admit(hello)
-        // A node that comes again has left its old link behind.
-        for old in slaves where old.member?.uuid == hello.uuid { old.close("the slave has come again over another link") }
+        // A reconnecting node has abandoned its old link.
+        for old in slaves where old.member?.uuid == hello.uuid { old.close("the slave reconnected over another link") }
         return member
     }
 
@@ -235,7 +235,7 @@ package import TextProtocol
         do throws(ReplyError) { found = try membershipDriver.remove(id) } catch { return done(.failure(error)) }
         context.log.record("a node was removed from the cluster", ["node": "\(id)", "address": "\(found.address)"])
         for slave in slaves where slave.member?.id == id {
-            slave.refuse("node \(id) was removed from this cluster; to join again it needs an empty data folder")
+            slave.refuse("node \(id) was removed from this cluster; to join again it needs an empty data directory")
         }
         received[id] = nil
         membershipDriver.whenSettled {
@@ -256,18 +256,18 @@ package import TextProtocol
     // MARK: Heartbeats
 
     private func heartbeatLater() {
-        // Often enough that followers don't miss their leader for one that was late.
+        // Send often enough that one late heartbeat does not trigger an election.
         let milliseconds = min(context.settings.replication.heartbeatMs, context.settings.failover.electionTimeoutMs / 5)
         timer = context.loop.after(milliseconds: milliseconds) { [weak self] in self?.heartbeat() }
     }
 
     private func heartbeat() {
-        // One that leads no more must not say so.
+        // A former leader must not send heartbeats.
         guard !isStopped else { return }
         for commit in context.applied.takeCommits() { lag.passed(commit.position, nowMs: commit.atMs) }
-        // Writes that did not come through this node are seen by the poll alone.
+        // Only the poll sees writes that bypassed this node.
         lag.passed(position, nowMs: EventLoop.nowMs())
-        // One that is away will be asked since when it is behind.
+        // Keep the commit times while a slave is unreachable. They are needed to compute its lag when it returns.
         if !nodes().contains(where: { $0.role == .slave && $0.state == "away" }) {
             lag.applied(byAll: slaves.filter { !$0.isWitness }.map(\.ack.applied).min() ?? position)
         }
@@ -292,7 +292,7 @@ package import TextProtocol
         for slave in slaves { slave.heartbeat(heartbeat) }
     }
 
-    /// The newest heartbeat that a majority of the nodes has heard, this one counted.
+    /// The newest heartbeat that a majority, including this node, has responded to.
     private var answeredRound: UInt64 {
         membershipDriver.configuration.newestAnswered(to: context.id, sent: rounds.round) { voter in
             slaves.first { $0.member?.id == voter }?.ack.heartbeat ?? 0
@@ -300,17 +300,17 @@ package import TextProtocol
     }
 
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
-        // What earlier masters acknowledged is known once the epoch's own first entry is committed and here.
+        // The writes acknowledged by earlier masters are known only once this epoch's first entry is committed and applied.
         guard takeover == nil else { return done(.failure(ReplyError(.masterUnreachable, "the new master takes over; try again shortly"))) }
         rounds.confirm(done)
     }
 
     package var stalenessMs: Int? { takeover == nil ? 0 : nil }
 
-    /// A slave has told how far it is; `before`: what it told last.
+    /// Handles a slave's progress report. `before` is its previous report.
     package func progressed(_ slave: SlaveConnection, since before: Frame.Ack) {
         guard let member = slave.member, context.membership.list.holds(member) else { return }
-        // Who takes a snapshot follows this master as well.
+        // A slave that is taking a snapshot also counts as following this master.
         if slave.ack.heartbeat != before.heartbeat {
             if let sent = sentMs[slave.ack.heartbeat] { host.elections.heard(from: member.id, sentMs: sent) }
             rounds.check()
@@ -327,10 +327,10 @@ package import TextProtocol
             reachable: inSync.mayShrink ? Set(membershipDriver.configuration.holders) : Set(slaves.filter(\.isMatched).compactMap { $0.member?.id }))
     }
 
-    /// A slave's log is known to be this one's, up to where it says.
+    /// Counts the acknowledgement of a slave whose log is known to be a prefix of this master's.
     package func matched(_ slave: SlaveConnection, _ id: NodeID) {
         received[id] = slave.ack.received
-        // It may be the one that was missing: no client is refused until the next heartbeat for that.
+        // This slave may restore the quorum. Recount now instead of refusing writes until the next heartbeat.
         if gate.isQuorumLost { countReachable() }
         gate.acked(by: id, to: slave.ack.received)
         membershipDriver.promote(id, keepsUp: slave.ack.received >= lastHeartbeatPosition)
@@ -338,7 +338,7 @@ package import TextProtocol
 
     private func commitmentMoved() { news.moved(to: gate.commitment) }
 
-    private func tellCommitment() {
+    private func broadcastCommitment() {
         for slave in slaves where !slave.isWitness { slave.tell(gate.commitment) }
     }
 
@@ -348,13 +348,13 @@ package import TextProtocol
         Frame.Heartbeat(position: position, committed: gate.commitment, number: rounds.round, clockMs: WallClock.milliseconds(), nodes: nodes())
     }
 
-    // MARK: Telling
+    // MARK: Positions
 
-    /// Up to where the log goes that slaves are to have.
+    /// The end of the log that the slaves should have.
     package var position: Position { takeover.map { Position($0.marker) } ?? context.applied.value }
-    /// Nothing waits for other nodes, and nothing is written that is not known here.
+    /// Whether no commit is still waiting for other nodes, so that `logEnd` covers every write.
     var isAllKnown: Bool { !gate.isWanted || gate.trackedWatermark >= logEnd }
-    /// Its own log's end, for who wants to lead in its place.
+    /// The end of this node's log, which a successor must reach.
     package var logEnd: Position { max(gate.ownDurable, position) }
 
     package func stop() {
@@ -366,7 +366,7 @@ package import TextProtocol
         takeover?.end()
         gate.close()
         host.transactionIDs.rest()
-        host.snapshots.close("the node that gave it is no longer master")
+        host.snapshots.close("the donor is no longer master")
         for slave in slaves { slave.close(context.isStopping ? "this node is stopping" : "this node is no longer master") }
         fanout.close()
     }

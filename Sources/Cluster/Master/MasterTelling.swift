@@ -5,7 +5,7 @@ import NodeCore
 package import Replication
 import Snapshots
 
-/// What a master tells of itself and its nodes.
+/// Status and health reporting for the master and its members.
 extension MasterRole {
 
     package func nodes() -> [NodeStatus] {
@@ -32,13 +32,14 @@ extension MasterRole {
         let all = nodes()
         var rows: [[String?]] = [
             ["received", "\(position)"], ["committed", "\(position)"], ["applied", "\(position)"],
-            ["replication.acks", acksWords], ["commits", gate.words],
+            ["replication.acks", acksDescription], ["commits", gate.words],
             ["in_sync", inSync.words], ["slaves.connected", "\(slaves.count { !$0.isWitness })"],
         ]
         for slave in all where slave.role == .slave {
             rows.append([
                 "slave.\(slave.id)",
-                "state=\(slave.state) received=\(slave.received) applied=\(slave.applied) lag_ms=\(slave.lagMs.map(String.init) ?? "-") address=\(slave.address)",
+                "state=\(slave.state) received=\(slave.received) applied=\(slave.applied) "
+                    + "lag_ms=\(slave.lagMs.map(String.init) ?? "-") address=\(slave.address)",
             ])
         }
         rows += purge.statusRows
@@ -47,7 +48,7 @@ extension MasterRole {
         return rows + host.snapshots.statusRows
     }
 
-    private var acksWords: String {
+    private var acksDescription: String {
         let voters = max(1, membershipDriver.configuration.holders.count)
         if inSync.counted != nil { return "all in sync: the witness knows who that is" }
         return gate.isWanted ? "\(gate.copies - 1), with the master \(gate.copies) of \(voters) nodes" : "0"
@@ -60,11 +61,11 @@ extension MasterRole {
         if gate.isQuorumLost { return "This master refuses writes: they must be on \(gate.copies) nodes, and too few are within reach." }
         if all.isEmpty { return "This master serves alone: no slave has joined yet, so nothing protects its data." }
         if let witness = nodes().first(where: { $0.role == .witness && $0.state == "away" }) {
-            return "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: a slave that goes now is waited for."
+            return "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: if a slave fails now, writes wait for it."
         }
         let list = all.compactMap { slave -> String? in
             let who = "node \(slave.id) at \(slave.address)"
-            // One that is joining has not said how it is: with a full disk it joins again and again.
+            // A joining slave has not reported its state yet. With a full disk it rejoins repeatedly.
             guard ["streaming", "catching-up"].contains(slave.state) else {
                 return "\(who) is \(slave.state)" + applyTroubleWords(slave.id) + remedyWords(slave.id)
             }

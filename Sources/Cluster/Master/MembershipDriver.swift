@@ -10,27 +10,27 @@ package import Replication
 package import SystemIO
 package import TextProtocol
 
-/// The master's side of the list of members: does what `MemberChanges` decides, spreads the list.
+/// The master's side of membership: performs the actions of `MemberChanges` and distributes the member list.
 @LoopActor package final class MembershipDriver {
     private unowned let host: any LeadingHost
     private var context: NodeContext { host.context }
     private unowned let gate: CommitGate
-    /// Nil until this master has its own list, in which it stands: before that no node is let in.
-    private var changes: MemberChanges? { didSet { tellSettled() } }
-    /// Who wait until the list is so for good.
+    /// Nil until this master has stored its own list, which includes itself. No node is admitted before that.
+    private var changes: MemberChanges? { didSet { notifyIfSettled() } }
+    /// The callbacks that wait for the list to be committed.
     private var waiting: [UInt64: @LoopActor (Bool) -> Void] = [:]
     private var lastWaiting: UInt64 = 0
     private var lastRefusal: String?
     package let beganMs = EventLoop.nowMs()
-    /// Who follows this master now.
+    /// Returns the nodes that currently follow this master.
     package var present: @LoopActor () -> Set<NodeID> = { [] }
-    /// The list has changed.
+    /// Called when the list has changed.
     package var changed: (@LoopActor () -> Void)?
 
-    /// Why the list is not changed.
+    /// The reason a membership change was not made.
     package enum Problem: Error {
         case refused(MembershipRefusal)
-        /// The cluster is not founded yet, or this node is no longer master.
+        /// The cluster is not bootstrapped yet, or this node is no longer master.
         case notLeading
         case notStored(SystemError)
     }
@@ -41,14 +41,14 @@ package import TextProtocol
     }
 
     package var configuration: Configuration { context.membership.configuration }
-    /// All but this node.
+    /// All members except this node.
     package var others: [Member] { configuration.members.filter { $0.id != context.id } }
-    /// Whether nodes may be let in.
+    /// Whether nodes may be admitted.
     var hasBegun: Bool { changes != nil }
-    /// Who has the list that counts on disk, as far as this node knows.
+    /// The nodes known to have the current list on disk.
     package var installedBy: Set<NodeID> { changes?.installedBy ?? [] }
 
-    /// This node leads: the list is its own from now on, and on its disk when this returns. `marker`: the epoch's first entry, if it has one.
+    /// Takes ownership of the list as the new leader. The list is durable on return. `marker` is the epoch's first entry, if it has one.
     package func begin(marker: Position) throws(Problem) {
         guard let address = NodeAddress(context.address) else { throw .refused(.unwritable) }
         let own = Member(id: context.id, uuid: context.directory.state.uuid, address: address, kind: .voter)
@@ -58,22 +58,23 @@ package import TextProtocol
         try perform(actions, begun)
     }
 
-    /// Nobody is let in by this node any more.
+    /// Stops admitting nodes.
     package func end() { changes = nil }
 
-    // MARK: For good
+    // MARK: Waiting for commit
 
-    /// `done` hears true once whoever leads next has the list, false when that is not so within `replication.ackTimeoutMs`.
+    /// Calls `done` with true once any future leader must have the list, or with false if that takes longer than
+    /// `replication.ackTimeoutMs`.
     func whenSettled(_ done: @escaping @LoopActor (Bool) -> Void) {
         lastWaiting += 1
         let number = lastWaiting
         waiting[number] = done
         context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in self?.waiting.removeValue(forKey: number)?(false)
         }
-        tellSettled()
+        notifyIfSettled()
     }
 
-    private func tellSettled() {
+    private func notifyIfSettled() {
         guard !waiting.isEmpty, changes?.isSettled ?? true else { return }
         let all = waiting
         waiting = [:]
@@ -83,7 +84,8 @@ package import TextProtocol
     package static func unsettled(_ id: NodeID) -> ReplyError {
         ReplyError(
             .notReady,
-            "node \(id) is off this master's list, but too few nodes have that on disk yet, so the next master may still have it: see .nodes before its folder is emptied"
+            "node \(id) is off this master's list, but too few nodes have that on disk yet, so the next master may still have it: "
+                + "check .nodes before emptying its data directory"
         )
     }
 
@@ -93,7 +95,7 @@ package import TextProtocol
         MemberChanges.Facts(rules: context.electionRules, quorum: gate.tracker, logEnd: gate.ownDurable, present: present())
     }
 
-    /// Makes a change, durably; where that fails it is not made.
+    /// Makes a change durably. If storing fails, the change is not made.
     private func change<Value>(
         _ make: (inout MemberChanges, MemberChanges.Facts) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
     ) throws(Problem) -> Value {
@@ -106,7 +108,7 @@ package import TextProtocol
         return value
     }
 
-    /// The id of a node: the one it had, the one it wants, or the next free one; durable when this returns.
+    /// Admits a node under its previous ID, its requested ID or the next free one. The ID is durable on return.
     package func admit(_ hello: Frame.Hello) throws(Problem) -> Member {
         let applicant = Applicant(uuid: hello.uuid, wanted: NodeID(rawValue: hello.id), address: hello.address, isWitness: hello.isWitness)
         let member = try change { changes, facts throws(MembershipRefusal) in try changes.admit(applicant, facts) }
@@ -117,7 +119,7 @@ package import TextProtocol
     package func remove(_ id: NodeID) throws(ReplyError) -> Member {
         do throws(Problem) {
             let gone = try change { changes, facts throws(MembershipRefusal) in try changes.remove(id, facts) }
-            // What it forwarded for its clients ends, too.
+            // Also end the sessions that the node forwarded for its clients.
             host.slaveFellSilent(id)
             return gone
         } catch .refused(.tooFewLeft(let away)) {
@@ -127,15 +129,15 @@ package import TextProtocol
         } catch .refused(.unknownNode) {
             throw ReplyError(.unknownNode, "no node \(id) that could be removed; .nodes lists the slaves")
         } catch {
-            throw ReplyError(.notReady, "the list of members can't be changed yet (\(error.words)), so nothing was; try again shortly")
+            throw ReplyError(.notReady, "the list of members can't be changed yet (\(error.words)), so nothing was changed; try again shortly")
         }
     }
 
-    /// Has a node vote that holds the log by now, `keepsUp`, if it does not yet.
+    /// Promotes a learner to a voter if it has caught up (`keepsUp`).
     package func promote(_ id: NodeID, keepsUp: Bool) {
         guard keepsUp, let member = configuration.member(id), member.kind == .learner else { return }
         do throws(Problem) {
-            // Once more where the first answer was to count otherwise.
+            // The first attempt may only change the quorum, so try twice.
             for _ in 0..<2 where configuration.member(id)?.kind == .learner {
                 try change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
             }
@@ -143,19 +145,19 @@ package import TextProtocol
             context.log.record(
                 "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(configuration.holders.count)"])
         } catch {
-            // Tried again when it has told more.
+            // The promotion is retried at the node's next progress report.
             let why = error.words
             if why != lastRefusal { context.log.info("a node can't vote yet", ["node": "\(id)", "why": why]) }
             lastRefusal = why
         }
     }
 
-    /// Does the actions, of which `next` is the outcome; where the list can't be stored all stays as it was.
+    /// Performs the actions and adopts the state `next`. If the list cannot be stored, the state is unchanged.
     private func perform(_ actions: [MemberChanges.Action], _ next: MemberChanges) throws(Problem) {
         if next.othersMayElect { try store { () throws(SystemError) in try context.directory.keep(othersMayElect: true) } }
         for case .install(let list) in actions { try store { () throws(SystemError) in try host.keep(list) } }
         if !next.othersMayElect { try store { () throws(SystemError) in try context.directory.keep(othersMayElect: false) } }
-        // Before others look at it.
+        // Update the state before the callbacks read it.
         changes = next
         for action in actions {
             switch action {
@@ -169,7 +171,7 @@ package import TextProtocol
     private func store(_ keep: () throws(SystemError) -> Void) throws(Problem) {
         do throws(SystemError) { try keep() } catch {
             context.log.error("the list of members could not be stored", ["error": "\(error)"])
-            // Another can do what this one can't.
+            // Resign, because another node may be able to store the list.
             if context.electsByItself {
                 end()
                 host.elections.resign(.stopping)
@@ -178,22 +180,23 @@ package import TextProtocol
         }
     }
 
-    /// How many nodes must hold a write, where there is no witness.
+    /// The number of nodes that must hold a write in a cluster without a witness.
     package var copies: Int { changes?.copies(context.electionRules) ?? context.electionRules.copies(max(1, configuration.holders.count)) }
 
-    /// Who has not heard of this list can't be elected by the one before.
+    /// Records that a node with only an older list can no longer be elected.
     func olderListsElectNobody() {
         changes?.olderListsElectNobody()
         do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch {
-            context.log.warning("that no other master can be elected could not be stored; the next change tries again", ["why": error.words])
+            context.log.warning(
+                "could not store that older member lists can no longer elect a master; retrying at the next change", ["why": error.words])
         }
     }
 
-    /// A node has this list on disk. True: with that others count than before.
+    /// Records that a node has stored the list with this stamp. Returns true if the quorum must be reconfigured as a result.
     package func installed(by id: NodeID, _ stamp: String) -> Bool {
         guard let stamp = ConfigurationStamp(text: stamp), let before = changes?.othersMayElect else { return false }
         changes?.installed(by: id, stamp)
-        // That may have been the last that could have elected another by an older one.
+        // This may have been the last node that could have elected another master under an older list.
         guard before, !context.electsByItself else { return false }
         do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch { return false }
         return changes?.othersMayElect == false
@@ -204,12 +207,12 @@ extension MembershipDriver.Problem {
     package var words: String {
         switch self {
         case .refused(let refusal): refusal.why
-        case .notLeading: "this master has not begun yet, or is no longer one"
+        case .notLeading: "this node is not master yet, or is no longer master"
         case .notStored(let error): "the list of members could not be stored: \(error)"
         }
     }
 
-    /// As the node is told that wants to join.
+    /// Returns the refusal to send to the joining node.
     package func told(to hello: Frame.Hello) -> LinkRefusal {
         switch self {
         case .refused(let refusal) where refusal.isRemoval: LinkRefusal(.removed, refusal.words(isWitness: hello.isWitness))

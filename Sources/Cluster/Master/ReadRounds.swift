@@ -4,11 +4,11 @@ package import EventLoop
 import NodeCore
 package import TextProtocol
 
-/// Confirms that this node still leads, for reads that must not miss anything acknowledged before they came: a majority must answer a heartbeat that was
-/// sent after the read came. Reads that come together share a heartbeat.
+/// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read arrived. Concurrent
+/// reads share one heartbeat.
 @LoopActor package final class ReadRounds: TurnEndWork {
     private struct Waiter {
-        /// What was acknowledged when the read came.
+        /// The acknowledged position when the read arrived.
         let position: Position
         let dueMs: Int
         let done: @LoopActor (Result<Position, ReplyError>) -> Void
@@ -20,14 +20,14 @@ package import TextProtocol
     private let timeoutMs: @LoopActor () -> Int
     private var isAsked = false
     private var waiters = ReadIndex<Waiter>()
-    /// The last heartbeat that was sent.
+    /// The number of the last heartbeat sent.
     package var round: UInt64 { waiters.heartbeat }
     private var timer: TimerID?
-    /// Sends everybody a heartbeat that bears the number.
+    /// Sends every slave a heartbeat with the next round number.
     var sendHeartbeat: (@LoopActor () -> Void)?
-    /// What was acknowledged so far.
+    /// Returns the position acknowledged so far.
     package var position: @LoopActor () -> Position = { .start }
-    /// The newest heartbeat that a majority has answered, this node counted.
+    /// Returns the newest heartbeat that a majority, including this node, has responded to.
     package var answered: @LoopActor () -> UInt64 = { .max }
 
     package init(_ loop: EventLoop, timeoutMs: @escaping @LoopActor () -> Int) {
@@ -35,13 +35,13 @@ package import TextProtocol
         self.timeoutMs = timeoutMs
     }
 
-    /// A heartbeat is about to be sent, of the next number.
+    /// Advances the round number. Call just before sending a heartbeat.
     package func began() { waiters.heartbeatBegan() }
 
-    /// `done` hears up to where a read must see, once it is sure that this node led when the read came.
+    /// Calls `done` with the position that the read must see, once it is confirmed that this node was the leader when the read arrived.
     package func confirm(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         guard waiters.count < Self.waitersMax else {
-            return done(.failure(ReplyError(.noQuorum, "too many reads wait for the other nodes' answer; try again")))
+            return done(.failure(ReplyError(.noQuorum, "too many reads are waiting for leadership confirmation; try again")))
         }
         waiters.came(Waiter(position: position(), dueMs: EventLoop.nowMs() + timeoutMs(), done: done))
         if timer == nil { watch() }
@@ -56,13 +56,13 @@ package import TextProtocol
         check()
     }
 
-    /// A slave has answered a heartbeat.
+    /// Completes the confirmed reads. Call when a slave has responded to a heartbeat.
     package func check() {
         guard waiters.count > 0 else { return }
         for waiter in waiters.answered(answered()) { waiter.done(.success(waiter.position)) }
     }
 
-    /// This node leads no more.
+    /// Fails all waiting reads because this node is no longer the leader.
     package func close() {
         for waiter in waiters.take(while: { _ in true }) {
             waiter.done(.failure(ReplyError(.masterUnreachable, "this node is no longer master, so nothing was read; try again shortly")))
@@ -79,7 +79,9 @@ package import TextProtocol
                     .failure(
                         ReplyError(
                             .noQuorum,
-                            "too few nodes answered to confirm that this is the master still, so nothing was read; .consistency session reads on")))
+                            "too few nodes answered to confirm that this node is still master, so nothing was read; "
+                                + "use .consistency session to keep reading"
+                        )))
             }
             if self.waiters.count > 0 { self.watch() }
         }

@@ -31,7 +31,7 @@ import NodeCore
 
     private func verdict(_ ends: [GTID], _ member: Member) -> Verdict {
         let runs = ends.map { LogHistory.Run(server: $0.server, last: $0.sequence) }
-        // The reader of the log finds out whether it still reaches back to its beginning.
+        // The log reader finds out later whether the log still reaches back to its beginning.
         guard let common = runs.isEmpty ? .start : LogHistory(runs, isComplete: false).flatMap({ history?.resumePoint(for: $0) }) else {
             return .needsSnapshot(
                 "the slave's log, which ends at \(Position(ends.last)), has nothing in common with this master's as far as that is known")

@@ -6,11 +6,11 @@ import NodeLogging
 import NodeStorage
 import PeerTransport
 
-/// A master by force looks whether those that it was made without have one of their own.
+/// Split-brain detection: a master promoted by force checks whether the members that did not elect it have a master of their own.
 extension MasterRole {
     var isOutnumbered: Bool { context.membership.list.isOutnumbered(Set(slaves.compactMap { $0.member?.id } + [context.id])) }
 
-    /// Asks a member that is away whether it leads.
+    /// Asks an unreachable member whether it is the leader.
     func lookForRival(_ id: NodeID) {
         guard isOutnumbered, takeover == nil else { return }
         host.elections.ask(id, .standing) { [weak self] rows in

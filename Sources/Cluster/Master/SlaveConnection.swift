@@ -10,12 +10,12 @@ import PeerTransport
 package import Replication
 import TextProtocol
 
-/// The master's end of one slave's link: feeds the machine, does what it says.
+/// The master's end of one slave's link: feeds events to the `MasterLink` state machine and performs its actions.
 @LoopActor package final class SlaveConnection: ChannelHandler {
-    /// What the system has no room for yet, and is sent whatever comes after it.
+    /// The limit on bytes buffered beyond the kernel's socket buffer. Later frames cannot overtake them.
     private static let unsentBytesMax = 64 << 10
 
-    /// Held until the channel is gone: it may have something to tell until then.
+    /// A strong reference, because the channel can deliver events until it is gone.
     private let master: MasterRole
     private let channel: Channel
     private var link: MasterLink
@@ -23,16 +23,16 @@ import TextProtocol
     private lazy var flow = LogFlow(master.context, channel)
     private var news = LinkNews()
     package private(set) var member: Member?
-    /// Where it says that it is, once it has proved that it is of this cluster.
+    /// The address that the peer advertised after it authenticated as a node of this cluster.
     private var told: String?
     private let host: PeerHost
     package private(set) var feed: SlaveFeed?
-    /// A witness, which gets heartbeats and no log.
+    /// Whether the peer is a witness, which receives heartbeats but no log.
     private var isAttending = false
     package private(set) var ack = Frame.Ack(received: .start, applied: .start, state: "joining", heartbeat: 0)
-    /// Why the slave can't be fed; nil while it can.
+    /// The reason the log cannot be shipped to the slave, or nil if it can.
     package private(set) var gone: String?
-    /// Why this end closes the link, where it is known.
+    /// The reason this end closes the link, if known.
     private var reason: String?
 
     package init(_ master: MasterRole, _ channel: Channel) throws(Digests.NoRandomness) {
@@ -69,7 +69,7 @@ import TextProtocol
             case .progressed(let ack):
                 let before = self.ack
                 self.ack = ack
-                // It was started again, as far as anybody can tell.
+                // The slave's database appears to have restarted.
                 if before.isWithoutDatabase, !ack.isWithoutDatabase { master.host.spreadMemoryTables() }
                 master.progressed(self, since: before)
                 taken(ack.taken)
@@ -103,7 +103,7 @@ import TextProtocol
         }
     }
 
-    /// The slave told who wrote its log.
+    /// Finds the resume position from the slave's log history: the last GTID of each writer.
     private func resume(_ ends: [GTID]) {
         guard !isWitness else { return attend() }
         guard let member else { return }
@@ -151,7 +151,7 @@ import TextProtocol
         context.log.notice("slave streaming", ["slave": name, "after": "\(position)"])
     }
 
-    /// Its log is known to be this master's, up to where it is.
+    /// Whether the slave's log is known to be a prefix of this master's.
     var isMatched: Bool { isReceiving && (isAttending || feed?.hasFormat ?? false) }
 
     package var isReceiving: Bool { (feed != nil || isAttending) && gone == nil && channel.isOpen }
@@ -181,9 +181,9 @@ import TextProtocol
         for frame in news.take() { channel.write { frame.encode(into: &$0) } }
     }
 
-    /// The slave has taken so much of the log.
+    /// Records the total log bytes that the slave has consumed.
     private func taken(_ bytes: UInt64) {
-        guard flow.taken(bytes) else { return perform(link.refuse(LinkRefusal(.badFrame, "the slave says it has taken more than was sent"))) }
+        guard flow.taken(bytes) else { return perform(link.refuse(LinkRefusal(.badFrame, "the slave acknowledged more bytes than were sent"))) }
         if flow.goOn() { feed?.drained() }
     }
 
@@ -191,7 +191,7 @@ import TextProtocol
 
     private func confirm(_ number: UInt64) {
         master.confirmedPosition { [weak self] result in
-            // Who asked has a deadline: a link that takes nothing is not to keep the answers.
+            // The requester has its own timeout, so do not queue responses on a congested link.
             guard let self, self.isReceiving, !self.channel.isFull else { return }
             let answer: Frame =
                 switch result {
@@ -202,10 +202,10 @@ import TextProtocol
         }
     }
 
-    /// In the slave's own words.
+    /// The state as the slave reported it.
     private var stateWord: String { String(ack.state.prefix { $0 != " " }) }
 
-    /// Why its database can't apply what it receives; nil: it can, as far as it told.
+    /// The reason the slave's database cannot apply the log, or nil if it reported none.
     package var applyTrouble: String? {
         let words = ack.state.split(separator: " ", maxSplits: 1)
         return words.first == "apply-failed" ? words.dropFirst().first.map(String.init) ?? "its .status says why" : nil
@@ -253,7 +253,7 @@ import TextProtocol
 }
 
 extension Frame.Ack {
-    /// The slave's database is not there, or it is not known to be.
+    /// Whether the slave's database is down, or not known to be up.
     fileprivate var isWithoutDatabase: Bool {
         ["joining", "rejoining", "taking-snapshot", "database-down", "database-failed"].contains(state.prefix { $0 != " " })
     }

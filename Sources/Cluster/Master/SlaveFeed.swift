@@ -5,37 +5,37 @@ package import NodeCore
 package import NodeStorage
 import Replication
 
-/// Feeds one slave: from the fanout while it keeps up, else by reading the master's binlog for it alone; from the journal while the master's
-/// database does not have all of that yet.
+/// Ships the log to one slave: from the fanout while the slave is caught up, otherwise from a dedicated binlog reader, or from the journal
+/// while the master's database has not applied all of it.
 ///
-/// A slave that reads slowly pauses its own reading and nothing else: what it lacks waits in the master's files.
+/// A slow slave pauses only its own reader. Its backlog stays in the master's files.
 @LoopActor package final class SlaveFeed {
     private let context: NodeContext
     private let fanout: BinlogFanout
     private let flow: LogFlow
     private let serverID: UInt32
     private var own: (any LogStream)?
-    /// What is shipped before the database serves.
+    /// The journal to ship from until the database serves.
     private var journal: Journal?
     private var journalStream: FileStream?
-    /// The journal grows no more: where that ends, the binlog goes on.
+    /// Whether the journal has stopped growing. The log then continues in the binlog.
     private var isJournalWhole = false
-    /// The database has found its position, or it is one that the fanout was at.
+    /// Whether the slave's position was found in the log, by the database or in the fanout.
     private(set) var hasFormat = false { didSet { if !oldValue { matched?() } } }
-    /// That just became so.
+    /// Called when the slave's position has been found in the log.
     package var matched: (@LoopActor () -> Void)?
     private var isClosed = false
-    /// The next batch of the fanout; nil while it reads by itself.
+    /// The next batch of the fanout, or nil while the feed uses its own reader.
     package private(set) var cursor: Int?
-    /// The last whole transaction handed to the link.
+    /// The last complete transaction passed to the link.
     private var shipped: Position
-    /// The master's log does not hold what the slave needs.
+    /// Called when the master's log lacks what the slave needs.
     package var gone: (@LoopActor (String) -> Void)?
 
     /// - Parameters:
-    ///   - position: the last that both logs have.
-    ///   - serverID: the slave's.
-    ///   - journal: where the log is until `journalIsWhole()`; nil: in the binlog.
+    ///   - position: the last position that both logs share.
+    ///   - serverID: the slave's server ID.
+    ///   - journal: the source of the log until `journalIsWhole()`, or nil if the log is in the binlog.
     package init(_ context: NodeContext, _ fanout: BinlogFanout, _ flow: LogFlow, after position: Position, serverID: UInt32, journal: Journal?) {
         self.context = context
         self.fanout = fanout
@@ -45,21 +45,21 @@ import Replication
         shipped = position
     }
 
-    /// Not from within `init`: what happens first may be told at once.
+    /// Starts shipping. This is separate from `init` because callbacks may run immediately.
     package func begin() {
         if let journal { readJournal(journal) } else { readBinlog() }
     }
 
     private func readBinlog() {
         fanout.add(self, after: shipped)
-        if !joinFanout() { readByItself() }
+        if !joinFanout() { startDedicatedReader() }
     }
 
     // MARK: From the journal
 
     private func readJournal(_ journal: Journal) {
-        guard (journal.index.first ?? journal.written) <= shipped else { return readByItself() }
-        // Its log is known to be this one, up to there.
+        guard (journal.index.first ?? journal.written) <= shipped else { return startDedicatedReader() }
+        // The slave's log is known to match this one up to `shipped`.
         hasFormat = true
         let stream = FileStream.ofJournal(context.loop, journal, after: shipped) { [weak self] frame in
             guard let self else { return false }
@@ -74,13 +74,12 @@ import Replication
         leaveJournalAtEnd()
     }
 
-    /// More of the journal can be read.
     package func journalGrew() {
         journalStream?.pump()
         leaveJournalAtEnd()
     }
 
-    /// The journal has all it will have, and the database has it, too.
+    /// Called when the journal is complete and the database has applied all of it.
     func journalIsWhole() {
         isJournalWhole = true
         leaveJournalAtEnd()
@@ -90,7 +89,7 @@ import Replication
         guard isJournalWhole, let journal, !isClosed else { return }
         if let journalStream {
             guard journalStream.isAtEnd else {
-                // Its reading ends on another queue.
+                // The last read completes on another queue, so poll for it.
                 context.loop.after(milliseconds: 5) { [weak self] in self?.leaveJournalAtEnd() }
                 return
             }
@@ -101,16 +100,16 @@ import Replication
             self.journal = nil
             return readBinlog()
         }
-        // It reads the binlog already, for what the journal does not reach back to.
+        // The feed already reads the binlog, because the slave is behind the start of the journal.
         self.journal = nil
         fanout.add(self, after: shipped)
     }
 
     var isInJournal: Bool { journal != nil }
 
-    // MARK: By itself
+    // MARK: From a dedicated reader
 
-    private func readByItself() {
+    private func startDedicatedReader() {
         if let journal, context.administrator == nil, context.settings.database.mode == .private { return readFiles(journal) }
         own = BinlogStream(
             context, after: shipped, serverID: serverID, gathers: false,
@@ -123,9 +122,9 @@ import Replication
             })
     }
 
-    /// The database is down, and what it logged before the journal begins is in its files.
+    /// Reads the part of the log that precedes the journal from the binlog files, because the database is down.
     private func readFiles(_ journal: Journal) {
-        // Its log is known to be this one, up to there.
+        // The slave's log is known to match this one up to `shipped`.
         hasFormat = true
         let first = journal.index.first ?? journal.written
         let stream = FileStream.ofBinlogFiles(
@@ -149,7 +148,7 @@ import Replication
         hasFormat = true
         shipped = last
         flow.write(frame)
-        // That was the last one it needed.
+        // Switch sources once the slave has reached the journal or the fanout.
         if !isOpen, let journal, (journal.index.first ?? journal.written) <= last {
             own?.close()
             readJournal(journal)
@@ -171,24 +170,24 @@ import Replication
         return true
     }
 
-    /// Sends what the fanout has, as fast as the slave takes it.
+    /// Sends the fanout's batches as fast as the slave consumes them.
     package func pump() {
         while let next = cursor, !flow.isFull, let batch = fanout.batch(next) {
-            // Before the write: the slave may be told to go on from within it.
+            // Advance before the write, which may re-enter this function.
             cursor = next + 1
             shipped = batch.last
             flow.write(batch.frame)
         }
     }
 
-    /// The fanout has gone on without this slave.
+    /// Switches to a dedicated reader if the fanout has dropped this slave's next batch.
     func leaveIfBehind() {
         guard let cursor, fanout.hasDropped(cursor), !isClosed else { return }
         self.cursor = nil
-        readByItself()
+        startDedicatedReader()
     }
 
-    /// There is room again.
+    /// Called when the link has room again.
     package func drained() {
         own?.resume()
         guard cursor != nil else { return }

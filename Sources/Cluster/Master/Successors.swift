@@ -5,11 +5,11 @@ import NodeCore
 import Replication
 package import TextProtocol
 
-/// Who could be master next.
+/// Selection of failover candidates.
 extension MasterRole {
-    /// The slave that has most, of those that could do a master's work as far as they know.
+    /// The most up-to-date voter among the slaves that report a healthy state.
     package var heir: Member? {
-        // Who lacks something of what an elected node is to forward would only end its office.
+        // A slave that lacks part of the log this elected node must ship would depose it without being able to replace it.
         let least = takeover.map { Position($0.marker) } ?? .start
         let able = slaves.filter { $0.isMatched && ["streaming", "catching-up"].contains($0.ack.state) && $0.ack.received >= least }
         let members = able.compactMap { slave in
@@ -18,14 +18,14 @@ extension MasterRole {
         return members.max { ($0.1.received, $0.1.applied) < ($1.1.received, $1.1.applied) }?.0
     }
 
-    /// Why that slave's database can't apply what it receives; nil: it can, as far as it told.
+    /// Returns the reason that slave's database cannot apply the log, or nil if it reported none.
     package func applyTrouble(of id: NodeID) -> String? { slaves.first { $0.member?.id == id }?.applyTrouble }
 
     func applyTroubleWords(_ id: NodeID) -> String {
-        applyTrouble(of: id).map { " (\($0); its .status says what is done about it)" } ?? ""
+        applyTrouble(of: id).map { " (\($0); its .status shows the remedy)" } ?? ""
     }
 
-    /// The node that is to be master: that one, or the one that has most.
+    /// Returns the switchover target: the node `id`, or the most up-to-date slave if `id` is nil.
     package func successor(_ id: NodeID?) throws(ReplyError) -> Member {
         let able = slaves.filter { $0.isMatched && membershipDriver.configuration.member($0.member?.id ?? context.id)?.kind == .voter }
         if id == context.id { throw ReplyError(.badRequest, "node \(context.id) is master already") }
@@ -34,7 +34,7 @@ extension MasterRole {
                 throw ReplyError(.unknownNode, "no node \(id) that could be master; .nodes lists the slaves")
             }
             guard found.kind == .voter, able.contains(where: { $0.member?.id == id }) else {
-                throw ReplyError(.notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes tells its state")
+                throw ReplyError(.notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
             }
             if let trouble = applyTrouble(of: id) { throw Self.unfit(id, trouble) }
             return found
@@ -51,7 +51,8 @@ extension MasterRole {
     package static func unfit(_ id: NodeID, _ trouble: String) -> ReplyError {
         ReplyError(
             .notReady,
-            "node \(id) can't be master now, since it is apply-failed: \(trouble). Its .status says what is done about it; .switchover without a node takes one that can apply"
+            "node \(id) can't be master now, since it is apply-failed: \(trouble). Its .status shows the remedy; "
+                + ".switchover without a node chooses one that can apply"
         )
     }
 

@@ -13,7 +13,8 @@ import Replication
 package import Slave
 import SystemIO
 
-/// The way of an elected node to serving clients: ships what its journal holds, then has its database apply that, then opens it.
+/// Drives an elected node's takeover: ships its journal to the slaves, has its database apply the journal, then opens the database for
+/// writes.
 @LoopActor package final class TakeoverDriver {
     private unowned let master: MasterRole
     private var machine: Takeover
@@ -21,7 +22,7 @@ import SystemIO
     package let replica: Replica
     private let beganMs = EventLoop.nowMs()
     private var isOver = false
-    private static let lookMs = 500
+    private static let fitnessCheckMs = 500
 
     package var marker: GTID { machine.marker }
     package var isUntouched: Bool { machine.isUntouched }
@@ -60,20 +61,20 @@ import SystemIO
         perform(begun)
         master.gate.written(journal.received)
         watermarkMoved()
-        look()
+        scheduleFitnessCheck()
     }
 
-    // MARK: A database that can't get there
+    // MARK: Apply failures
 
-    /// Why this node can't serve though it was elected; nil: it will, as far as is known.
+    /// The reason this elected node cannot serve, or nil if no problem is known.
     package var cause: String? { replica.cause }
 
-    /// Another node may have all of the log by now, and a database that can apply it.
-    private func look() {
-        context.loop.after(milliseconds: Self.lookMs) { [weak self] in
+    /// Periodically checks whether to hand over: another node may by now have the whole log and a database that can apply it.
+    private func scheduleFitnessCheck() {
+        context.loop.after(milliseconds: Self.fitnessCheckMs) { [weak self] in
             guard let self, !self.isOver else { return }
             if self.cause != nil { self.host.lookAtFitness() }
-            self.look()
+            self.scheduleFitnessCheck()
         }
     }
 
@@ -89,14 +90,15 @@ import SystemIO
         let others = master.nodes().filter { $0.role == .slave }.map { "node \($0.id) at \($0.address) is \($0.state)" }.joined(separator: ", ")
         return "No node can be master now. This one was elected, and can't serve: \(cause)."
             + " It hands over to the first node that has all of the log and can apply it: \(others)."
-            + " Bring back one that is away, or mend what this database says; it is tried again every 2 s, and nothing that was acknowledged is lost."
+            + " Bring back one that is away, or fix the error that this database reports; it is retried every 2 s, "
+            + "and nothing that was acknowledged is lost."
     }
 
     package func watermarkMoved() { perform(machine.watermarkMoved(to: master.gate.trackedWatermark)) }
 
     private func applied() { perform(machine.applied(to: context.applied.value)) }
 
-    /// `why`: it does not start.
+    /// - Parameter why: the reason the database does not start, if that is the failure.
     package func databaseFailed(_ why: String? = nil) {
         replica.databaseFailure = why
         perform(machine.databaseFailed())
@@ -129,14 +131,14 @@ import SystemIO
         journal.add(.append(group, through: marker, wholeBytes: group.count))
     }
 
-    /// The database has all of the journal: it becomes a master's.
+    /// Reconfigures the database as a master's, once it has applied the whole journal.
     private func open(_ server: UInt32) {
         replica.release { [weak self] problem in
             guard let self, !self.isOver else { return }
             if let problem { return self.failed(problem) }
             do throws(SystemError) { try self.context.directory.keepWrote() } catch { return self.failed("\(error)") }
             self.context.neverRestartDatabase()
-            // A session keeps the server id that it began with. One that root opened on the slave would log under an id of no epoch.
+            // A session keeps its initial server ID, so a root session opened on the slave would log under an ID that belongs to no epoch.
             let endRootSessions = self.context.settings.database.mode == .private ? ["KILL CONNECTION USER root"] : []
             self.context.control.queries(["SET GLOBAL server_id=\(server)"] + endRootSessions) { [weak self] result in
                 guard let self, !self.isOver else { return }
@@ -144,13 +146,13 @@ import SystemIO
                 self.master.gate.databaseIsUp(binlog: Position(self.marker)) { [weak self] problem in
                     guard let self, !self.isOver else { return }
                     if let problem { return self.failed(problem) }
-                    self.letWritesIn()
+                    self.enableWrites()
                 }
             }
         }
     }
 
-    private func letWritesIn() {
+    private func enableWrites() {
         context.control.queries(["SET GLOBAL read_only=0"]) { [weak self] result in
             guard let self, !self.isOver else { return }
             if case .failure(let error) = result { return self.failed("\(error)") }
@@ -174,6 +176,6 @@ import SystemIO
         databaseFailed()
     }
 
-    /// This node leads no more; what it began is left as it is.
+    /// Abandons the takeover because this node is no longer the leader. Completed steps are not undone.
     package func end() { isOver = true }
 }
