@@ -6,12 +6,12 @@ import NodeLogging
 import Replication
 import StatementGate
 
-/// The slave's own database as a replica of the local binlog server: set up, started, watched.
+/// Configures, starts and monitors the slave's database as a replica of the local binlog server.
 @LoopActor final class Applier {
     package enum State: Equatable {
         case stopped
         case running
-        /// MariaDB's replica threads stopped; they are started again at each look.
+        /// MariaDB's replica threads stopped. They are restarted at each check.
         case failed(ApplyTrouble)
     }
 
@@ -24,20 +24,21 @@ import StatementGate
     private var timer: TimerID?
     package private(set) var state = State.stopped
     private var looks = ApplyWatch()
-    /// At each look: why the database does not apply; nil while it does.
+    /// Called after each check with the reason the database is not applying, or nil if it is.
     package var looked: (@LoopActor (ApplyTrouble?) -> Void)?
     private var isUp = false
-    /// A crash interrupted a DDL statement, and recovery finished it without recording its GTID: the first transaction after this position may be applied already.
+    /// Set if crash recovery finished a DDL statement without recording its GTID. The first transaction after this position may already be
+    /// applied.
     private var doubtfulAfter: Position?
     private let applied: AppliedPosition
     let missingRows: MissingRows
-    /// The program that copies the database has stopped the applying threads, and its position is right only while they rest.
+    /// Whether a backup tool is copying the database. It stops the applier threads, and its position is valid only while they stay stopped.
     var isCopied = false {
-        // It starts them again itself, unless it was broken off.
+        // The tool restarts the threads itself, unless it was aborted.
         didSet { if oldValue, !isCopied, isUp { control.query("START SLAVE") { _ in } } }
     }
 
-    /// What MariaDB answers to a DDL statement whose effect is there already: it exists, is a duplicate, is gone, is not there to be renamed.
+    /// MariaDB's errors for a DDL statement that has already taken effect: the object exists, is a duplicate, or is missing.
     private static let alreadyDone: Set<Int> = [
         1007, 1008, 1022, 1050, 1051, 1060, 1061, 1068, 1091, 1146, 1304, 1305, 1359, 1360, 1396, 1468, 1507, 1508, 1517, 1537, 1539, 1826, 4091,
         4092,
@@ -51,21 +52,21 @@ import StatementGate
         missingRows = MissingRows(control, log)
     }
 
-    /// Where the database is: what its tables hold, and what its binlog holds of the master's.
+    /// The database's positions: what its tables contain, and how much of the master's log its binlog contains.
     struct Positions {
         package let slave: Position
         package let binlog: Position
-        /// Its binlog ends with what this database wrote itself: the recovery of a DDL statement that a crash cut off logs its own clean-up.
+        /// Whether the binlog ends with locally written transactions. Recovery of an interrupted DDL statement logs its own cleanup.
         let hasOwnTail: Bool
     }
 
-    /// `own`: the numbers this database writes under, or wrote under before its node had one.
+    /// - Parameter own: the node IDs that this database writes under, or wrote under before its node was assigned one.
     package func positions(own: Set<NodeID>, _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void) {
         let own = Set(own.map { WriterID.idle($0) })
         control.query("SELECT @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_state AS binlog") { result in
             done(
                 result.map { found in
-                    // The state names the last transaction of every server that ever wrote it.
+                    // The binlog state lists the last transaction of every server that ever wrote to the log.
                     let logged = (found["binlog"] ?? "").split(separator: ",").compactMap { GTID($0) }.filter { $0.domain == 0 }
                     let foreign = logged.filter { !own.contains($0.server) }.map { Position($0) }.max() ?? .start
                     let ours = logged.filter { own.contains($0.server) }.map { Position($0) }.max() ?? .start
@@ -74,8 +75,8 @@ import StatementGate
         }
     }
 
-    /// Makes the database replicate from the local binlog server. `repaired`: its binlog ran ahead of its position table (a crash between a DDL statement and
-    /// its bookkeeping), so that what the binlog holds counts as applied.
+    /// Makes the database replicate from the local binlog server. `repaired` is set if the binlog is ahead of the position table, after a
+    /// crash between a DDL statement and its position update. The binlog's contents then count as applied.
     package func start(
         port: UInt16, login: LocalBinlogServer.Login, repaired: Position?, doubtfulAfter: Position?, done: @escaping @LoopActor (String?) -> Void
     ) {
@@ -88,7 +89,7 @@ import StatementGate
             CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=\(port), MASTER_USER='\(login.user)', MASTER_PASSWORD='\(login.password)', \
             MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_SSL=0, MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_HEARTBEAT_PERIOD=5
             """)
-        // Run in the applying thread's session at each of its starts.
+        // `init_slave` runs in the applier thread's session each time the thread starts.
         statements.append("SET GLOBAL init_slave='\(SessionVariables.forAppliers)'")
         statements.append("START SLAVE")
         control.queries(statements) { [weak self] result in
@@ -135,7 +136,7 @@ import StatementGate
             applies: status["Slave_SQL_Running"] == "Yes", receives: status["Slave_IO_Running"] != "No", error: error,
             words: ServerMessage.withoutValues(errors.first ?? ""),
             applied: applied)
-        // A copy of the database is made: its program has stopped the threads.
+        // The backup tool has stopped the threads to copy the database.
         if isCopied, errors.isEmpty, !look.applies || !look.receives { return watchLater() }
         guard let trouble = looks.saw(look, nowMs: EventLoop.nowMs()) else {
             if case .failed = state { log.notice("the database applies again") }
@@ -144,7 +145,7 @@ import StatementGate
             looked?(nil)
             return watchLater()
         }
-        if !isCopied, skipsWhatIsDone(error) { return }
+        if !isCopied, skipIfAlreadyApplied(error) { return }
         missingRows.stopped(error, trouble.words) { [weak self] isPassedOver in
             guard let self, self.isUp else { return }
             guard isPassedOver else { return self.failed(trouble) }
@@ -155,22 +156,22 @@ import StatementGate
 
     private func failed(_ trouble: ApplyTrouble) {
         if state != .failed(trouble) {
-            let event = trouble.isLasting ? "the database can't apply what its master could" : "the database does not apply; it is started to again"
+            let event = trouble.isLasting ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
             log.error(event, ["after": "\(trouble.after)", "error_number": "\(trouble.error)", "error": trouble.words])
             if trouble.isLasting { AuditLog.node.add(event, [("after", "\(trouble.after)"), ("error_number", "\(trouble.error)")]) }
         }
         state = .failed(trouble)
-        // A lock wait or a full disk passes; to threads that run, START SLAVE does nothing.
+        // Lock waits and full disks are transient. START SLAVE has no effect on running threads.
         if !isCopied { control.query("START SLAVE") { _ in } }
         watchLater(Self.retryMs)
         looked?(trouble)
     }
 
-    /// Passes over the one transaction that a crash left done but not counted, when the database says that it is done; once.
-    private func skipsWhatIsDone(_ error: Int) -> Bool {
+    /// Skips, once, the transaction that a crash left applied but unrecorded, if the error shows that it has already taken effect.
+    private func skipIfAlreadyApplied(_ error: Int) -> Bool {
         guard let position = doubtfulAfter, position == applied.value, Self.alreadyDone.contains(error) else { return false }
         doubtfulAfter = nil
-        log.notice("a definition that a crash had cut off is done already", ["after": "\(position)", "error": "\(error)"])
+        log.notice("skipping a DDL statement that crash recovery has already applied", ["after": "\(position)", "error": "\(error)"])
         control.queries(["STOP SLAVE", "SET GLOBAL sql_slave_skip_counter=1", "START SLAVE"]) { [weak self] _ in self?.watchLater() }
         return true
     }

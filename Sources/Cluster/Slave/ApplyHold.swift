@@ -3,9 +3,9 @@ import ConsistencyCheck
 package import EventLoop
 package import NodeStorage
 
-/// Keeps a slave's database at one position for a moment, for a snapshot there: a cap on what the local binlog server hands out.
+/// Briefly pauses a slave's database at one position for a consistent read view, by capping what the local binlog server sends.
 ///
-/// The slave receives and acknowledges all the while, so the master's commits don't wait for it. The cap goes by itself after its time.
+/// The slave keeps receiving and acknowledging, so the master's commits are not delayed. The cap expires automatically.
 @LoopActor package final class ApplyHold: PositionHold {
     private let loop: EventLoop
     private let relay: LocalBinlogServer
@@ -21,10 +21,10 @@ package import NodeStorage
 
     package var isHolding: Bool { relay.hold != nil }
 
-    /// Since it began.
+    /// The duration of the current hold.
     var heldMs: Int { isHolding ? EventLoop.nowMs() - beganMs : 0 }
 
-    /// Hands out no more from now on, for at most so long; the last sequence that may be handed out already.
+    /// Stops sending further transactions for at most `milliseconds`. Returns the last sequence number that may already have been sent.
     package func begin(milliseconds: Int) -> UInt64 {
         let last = min(relay.limit, journal.written.sequence)
         beganMs = EventLoop.nowMs()
@@ -32,7 +32,8 @@ package import NodeStorage
         return last
     }
 
-    /// Hands out what comes up to `sequence`, and no more for at most so long; false when nothing is held, or more may be handed out already.
+    /// Moves the cap to `sequence` for at most `milliseconds`. Returns false if there is no hold, or if later transactions may already have
+    /// been sent.
     package func move(to sequence: UInt64, milliseconds: Int) -> Bool {
         guard let hold = relay.hold, hold <= sequence else { return false }
         self.hold(at: sequence, milliseconds)

@@ -6,25 +6,25 @@ import Replication
 package import Snapshots
 package import TextProtocol
 
-/// What following a master asks of the node that does it, and has it do.
+/// The services and callbacks that a slave or a witness needs from its node.
 @LoopActor package protocol FollowingHost: AnyObject {
     var context: NodeContext { get }
     var elections: ElectionDriver { get }
     var snapshots: SnapshotServer { get }
-    /// Where the master is, as far as this node knows.
+    /// The master's last known address.
     var masterAddress: NodeAddress? { get }
-    /// As messages tell it: `host:port`, or `-`.
+    /// The master's address for messages: `host:port`, or `-`.
     var masterWords: String { get }
     /// This node's own problems, for the master's `health`; nil if it has none.
     var ownProblem: String? { get }
 
-    /// The list of members that came over the leader's link.
+    /// Installs a member list received over the leader's link.
     func install(members text: String, isOfMaster: Bool)
-    /// This node's log ends where the leader's and its own part.
+    /// Called when this node's log has become a prefix of the leader's.
     func logMatches()
-    /// The master says that this node was taken out of the cluster.
+    /// Called when the master reports that this node was removed from the cluster.
     func wasRemoved()
-    /// A master let it in all the same.
+    /// Called when a master has admitted this node, which overrides an earlier removal.
     func isMemberAgain()
 }
 
@@ -34,14 +34,14 @@ package import TextProtocol
 }
 
 extension FollowingHost {
-    /// What a client is told that wants data of a witness.
+    /// The error for a client that requests data from a witness.
     package var witnessRefusal: ReplyError {
         ReplyError(.notMaster, "this node is a witness and holds no data; the master is at \(masterWords)")
     }
 
     var profile: NodeProfile { NodeProfile(layout: context.layout, problem: ownProblem) }
 
-    /// A slave was sent to the wrong node.
+    /// Refuses a slave that connected to this node instead of the master.
     func refuseLink(_ channel: Channel, of role: String) {
         let known = masterAddress.map { "its master is at \($0)" } ?? "it knows no master now"
         let refusal = LinkRefusal(
@@ -53,7 +53,7 @@ extension FollowingHost {
 }
 
 extension FollowingRole {
-    /// Why the cluster is not well, according to the master; nil if it is.
+    /// The cluster's problem according to the master, or nil if the cluster is healthy.
     package var clusterProblem: String? {
         guard link.hearsMaster, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
         // A master of protocol version 1 reports nothing but the members' states.
@@ -62,13 +62,13 @@ extension FollowingRole {
 }
 
 extension [NodeStatus] {
-    /// As the master told them so long ago, with what the node itself knows better.
+    /// Returns the statuses that the master reported `msAgo` ago, with this node's entry replaced by `own`.
     package func heard(msAgo: Int, isMasterHeard: Bool, own: NodeStatus) -> [NodeStatus] {
         var all = filter { $0.id != own.id }
         for index in all.indices {
-            // The master told how long ago it had heard each, itself just then.
+            // The master's values were relative to the time of its heartbeat.
             all[index].lastSeenMs = all[index].lastSeenMs.map { $0 + msAgo }
-            // How the others are only a master knows.
+            // Only a master knows the state of the other nodes.
             if !isMasterHeard { all[index].state = all[index].role == .master ? "away" : "unknown" }
         }
         return (all + [own]).sorted { $0.id < $1.id }

@@ -11,24 +11,24 @@ import PeerTransport
 package import Replication
 import SystemIO
 
-/// What a link to the leader serves: a slave's receiving, or a witness.
+/// The consumer of a link to the leader: a slave's receiver or a witness.
 @LoopActor package protocol Follower: AnyObject {
-    /// How far this node is.
+    /// This node's replication progress.
     var ack: Frame.Ack { get }
-    /// The leader gave this node another number, which is kept; `done` is called once everything here goes by it.
+    /// Called when the leader has assigned a new node ID and it is stored. Call `done` once the follower uses that ID everywhere.
     func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void)
-    /// The leader let this node in: the link waits for `resume` or `watch`.
+    /// Called when the leader has admitted this node. The link then waits for `resume` or `watch`.
     func joined()
-    /// What came over the link; the link has done what any link does.
+    /// Handles an action from the link, after the link's own handling of it.
     func perform(_ action: SlaveLink.Action)
-    /// Nothing more comes over the link that was.
+    /// Called when the current link has ended.
     func hungUp()
 }
 
-/// A follower's link to its leader: dials, joins, tells the election that the leader lives, and dials again when it is lost.
+/// A follower's link to its leader: connects, joins, reports the leader's liveness to the election, and reconnects when the link is lost.
 @LoopActor package final class LeaderLink: ChannelHandler {
     private static let connectTimeoutMs = 3000
-    /// When the log is told of an attempt that has not come to anything yet.
+    /// The delay before a warning is logged about a connection attempt that has not completed.
     private static let patienceMs = 1500
     private static let retryFirstMs = 100
     private static let retryLastMs = 2000
@@ -38,35 +38,35 @@ import SystemIO
     private let context: NodeContext
     private unowned let host: any FollowingHost
     private unowned let follower: any Follower
-    /// Where the leader is, or was last. Nil: nobody to dial yet.
+    /// The leader's current or last known address, or nil if none is known yet.
     package private(set) var address: NodeAddress?
-    /// Who is at the other end, once it let this node in.
+    /// The peer's node ID, once it has admitted this node.
     package private(set) var leader: NodeID?
-    /// That it leads.
+    /// The leader's epoch.
     package private(set) var epoch = Epoch.first
     private var phase = Phase.waiting
     private var dialer: Dialer?
-    /// Identifies the link that stands now.
+    /// The current connection. Its identity distinguishes this link from earlier ones.
     package private(set) var channel: Channel?
     private var link: SlaveLink?
     private var frames = FrameReader()
     private var retryMs = LeaderLink.retryFirstMs
     private var retry: TimerID?
     private var patience: TimerID?
-    /// Why what comes over the link was refused last, with nothing taken since.
+    /// The reason for the last refusal, if no events have been accepted since.
     private var lastRefusal: String?
-    /// The follower sets it where it can't go on with what comes; that lasts until a link is received over.
+    /// The follower sets this when it cannot process the stream. That state lasts until a link is receiving again.
     package var state = State.connecting
-    /// The leader is to send no more of the log for now than is on its way.
+    /// Whether backpressure is on: the leader must send no log data beyond what is already in flight.
     private(set) var isHeldBack = false
-    /// What the leader was told that this node has taken of the log, in bytes of frames.
+    /// The log frame bytes reported to the leader as consumed.
     private var taken: UInt64 = 0
     private(set) var lastHeartbeat: Frame.Heartbeat?
     private(set) var lastHeartbeatMs = 0
-    /// The last heartbeat came over the link that stands now.
+    /// Whether the last heartbeat arrived over the current link.
     private(set) var isHeard = false
     package var hearsMaster: Bool { isHeard && EventLoop.nowMs() - lastHeartbeatMs <= context.settings.failover.electionTimeoutMs }
-    /// Over the current link.
+    /// The bytes received over the current link.
     package private(set) var receivedBytes = 0
 
     package init(_ host: any FollowingHost, for follower: any Follower) {
@@ -75,44 +75,44 @@ import SystemIO
         self.follower = follower
     }
 
-    /// For `health`, where there is no link.
+    /// The phrase that `health` uses when there is no link.
     var unreachedWords: String { address.map { "does not reach its master at \($0)" } ?? "knows no master yet" }
 
-    /// The number of the last heartbeat over the link that stands now.
+    /// The number of the last heartbeat received over the current link.
     var heardHeartbeat: UInt64 { isHeard ? lastHeartbeat?.number ?? 0 : 0 }
-    /// A leader let this node in.
+    /// Whether a leader has admitted this node.
     package var isJoined: Bool { leader != nil }
     var isConnected: Bool { link != nil }
     package var masterProfile: NodeProfile? { link?.masterProfile }
-    /// The master refused this node for its server settings, and has not admitted it since.
+    /// Whether the master refused this node for its server settings and has not admitted it since.
     private(set) var isIncompatible = false
     package var isReceiving: Bool { link?.isReceiving ?? false }
 
-    // MARK: Dialling
+    // MARK: Connecting
 
-    /// From now on it dials.
+    /// Starts connecting to the leader.
     package func begin() {
         guard phase == .waiting else { return }
         phase = .begun
         start()
     }
 
-    /// This is where the leader is; with a number, who it is.
+    /// Sets the leader's address and, if known, its node ID.
     package func follow(_ new: NodeAddress, _ id: NodeID? = nil) {
         let isAtIt = leader.map { $0 == id } ?? (new == address)
         address = new
         guard phase == .begun else { return }
         if channel != nil || dialer != nil {
             if isAtIt { return }
-            hangUp("the master is another one")
+            hangUp("the master has changed")
         }
         retryMs = Self.retryFirstMs
         start()
     }
 
-    /// That epoch began: what still comes over a link of an earlier one is not taken any more.
+    /// Drops a link that belongs to an epoch before `new`, so that nothing more is accepted from it.
     ///
-    /// Within one epoch the link stays: its leader may only have been slow, or not been listened to.
+    /// Within one epoch the link is kept: its leader may only have been slow, or this node may not have been reading.
     package func began(_ new: Epoch) {
         guard epoch < new, channel != nil, leader != nil else { return }
         hangUp("another epoch has begun")
@@ -141,7 +141,7 @@ import SystemIO
             timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: host.profile)
         frames = FrameReader()
         (isHeldBack, taken) = (false, 0)
-        // Heartbeats of an earlier leader, heard over the link of a snapshot, are not this one's.
+        // Heartbeats from an earlier leader, received while taking a snapshot, do not count for this link.
         isHeard = false
         receivedBytes = 0
         let channel = Channel(context.loop, descriptor)
@@ -151,11 +151,11 @@ import SystemIO
         channel.write(Array(".link 1\n".utf8))
     }
 
-    /// Ends the link without another in its place.
+    /// Closes the link without reconnecting.
     private func hangUp(_ why: String) {
         dialer?.cancel()
         dialer = nil
-        // The channel must not tell of its end here again: a second link would be dialled.
+        // The channel must not report its end to this object again, or a second connection would be opened.
         let old = channel
         channel = nil
         link = nil
@@ -167,7 +167,7 @@ import SystemIO
         if state == .receiving { state = .away(why) }
     }
 
-    /// The link broke, or must not stand: it is dialled again.
+    /// Closes a broken or invalid link and schedules a reconnect.
     package func lost(_ why: String) {
         let (before, gone) = (state, leader)
         context.loop.cancel(patience)
@@ -177,7 +177,7 @@ import SystemIO
         switch state {
         case .away, .connecting, .receiving: state = .away(why)
         case .gone, .refused: break
-        // It takes somebody who makes room.
+        // A full disk needs an operator, so retry at the longest backoff.
         case .journalFailed: retryMs = Self.retryLastMs
         }
         retryLater()
@@ -190,9 +190,9 @@ import SystemIO
         retryMs = min(retryMs * 2, Self.retryLastMs)
     }
 
-    /// In place of the link that stands another is made, of another kind.
+    /// Replaces the current link with a new one, to switch between receiving and watching.
     func linkAnew() {
-        hangUp("a link of another kind is made")
+        hangUp("the link is switching modes")
         state = .connecting
         retryMs = Self.retryFirstMs
         start()
@@ -201,7 +201,7 @@ import SystemIO
     // MARK: Frames
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
-        // A large event takes its time; its bytes are a sign of life all the same.
+        // A large event takes time to arrive, so any bytes count as a sign of liveness.
         link?.heardSomething(nowMs: EventLoop.nowMs())
         heardLeader()
         receivedBytes += bytes.count
@@ -210,18 +210,18 @@ import SystemIO
         makeRoom()
     }
 
-    /// Has the leader send more of the log, once enough came to say so.
+    /// Lets the leader send more of the log, once enough bytes have arrived to be worth reporting.
     private func makeRoom() {
         let waiting = frames.logBytes - taken
         if !isHeldBack, waiting >= FlightWindow.toldBytes { return tell() }
-        // The leader never has so much on its way.
+        // A correct leader never has this many bytes in flight.
         guard waiting > 2 * FlightWindow.bytesMax else { return }
         perform(link?.refuse(LinkRefusal(.badFrame, "the master sends more than this node has room for")) ?? [])
     }
 
     private func heardLeader() { if let leader { host.elections.heardLeader(leader, epoch: epoch) } }
 
-    /// Takes what was read already.
+    /// Processes the buffered frames.
     func takeFrames() {
         do throws(LinkRefusal) {
             while link?.isCutting == false, channel?.isOpen == true, let frame = try frames.next() {
@@ -238,7 +238,7 @@ import SystemIO
         return isMore ? .moreEvents(events) : .events(events)
     }
 
-    /// The log waits with the leader, or goes on; everything else comes all the while.
+    /// Pauses or resumes the log stream at the leader. All other frames keep arriving.
     func holdBack(_ isFull: Bool) {
         guard isFull != isHeldBack else { return }
         isHeldBack = isFull
@@ -277,7 +277,7 @@ import SystemIO
         case .silent, .shuttingDown, .notYet, .laterEpoch: lost(refusal.words)
         case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible:
             if refusal.reason == .incompatible { isIncompatible = true }
-            // What comes again and again is not tried ten times a second.
+            // Use the longest backoff for a repeated refusal.
             if lastRefusal == refusal.words {
                 retryMs = Self.retryLastMs
             } else {
@@ -312,30 +312,30 @@ import SystemIO
     }
 
     private func admitted(_ master: NodeID, _ epoch: Epoch) {
-        // Another may have begun while the database took its number.
+        // A new epoch may have begun while the database's server ID was being set.
         guard epoch >= host.elections.epoch else { return lost("epoch \(host.elections.epoch) has begun") }
         (leader, self.epoch, isIncompatible) = (master, epoch, false)
         host.isMemberAgain()
         let current = channel
         heardLeader()
         guard channel === current else { return }
-        // What is acknowledged in an epoch that a crash makes this node forget, an earlier master could have cut.
+        // Store the epoch first. If a crash made this node forget it, an earlier master could truncate what the node acknowledged in it.
         guard host.elections.mayPromise() else { return lost("the epoch can't be stored") }
         follower.joined()
     }
 
-    /// Asks for what comes next. `ends`: of each writer of this node's log the last transaction, oldest first.
+    /// Requests the log after this node's end. `ends` holds the last transaction of each writer in this node's log, oldest first.
     package func resume(_ ends: [GTID]) { perform(link?.resume(ends) ?? []) }
 
-    /// Takes nothing: it only hears and tells how far everybody is.
+    /// Exchanges only heartbeats and progress reports, without receiving the log.
     package func watch() {
         link?.watch()
         tell()
     }
 
-    /// This node's log ends where the two logs part: what comes may be taken.
+    /// Starts accepting events, now that this node's log ends at the last position it shares with the leader's.
     ///
-    /// - Parameter isSound: it will hardly be lost again at once for a reason of this node's own.
+    /// - Parameter isSound: false if a local problem is likely to drop the link again at once. The backoff is then not reset.
     package func matched(isSound: Bool = true) {
         link?.matched()
         host.logMatches()
@@ -343,11 +343,11 @@ import SystemIO
         state = .receiving
     }
 
-    // MARK: Telling
+    // MARK: Sending
 
-    /// Tells the leader how far this node is.
+    /// Reports this node's progress to the leader.
     package func tell() {
-        // While the system takes nothing, the newest word waits until it does.
+        // If the channel is full, the latest progress is sent when it drains.
         guard let link, let channel, !channel.isFull else { return }
         var ack = follower.ack
         if !isHeldBack { taken = frames.logBytes }
@@ -355,10 +355,10 @@ import SystemIO
         perform(link.progressed(ack))
     }
 
-    /// Asks the leader up to where a read must see.
+    /// Requests the position that a linearizable read must see.
     package func ask(_ number: UInt64) { perform(link?.ask(number) ?? []) }
 
-    /// Called from time to time.
+    /// Checks timeouts and reports profile changes. Call periodically.
     package func tick() {
         perform(link?.ticked(nowMs: EventLoop.nowMs()) ?? [])
         if channel?.isFull == false { perform(link?.profileChanged(to: host.profile) ?? []) }

@@ -1,15 +1,15 @@
 extension LeaderLink {
-    /// How the link to the leader is.
+    /// The state of the link to the leader.
     package enum State: Equatable {
         case away(String)
         case connecting
         case receiving
-        /// The leader's binlog does not hold what comes next.
+        /// The leader's binlog lacks the next transaction.
         case gone(String)
         case refused(String)
         case journalFailed(String)
 
-        /// One word for `.nodes`.
+        /// The state as `.nodes` shows it.
         package var word: String {
             switch self {
             case .away, .connecting: "away"

@@ -9,9 +9,9 @@ package import NodeLogging
 package import NodeStorage
 import Replication
 
-/// Where the slave's own database replicates from: a listener on loopback that serves the journal as a MariaDB master would.
+/// The replication source of the slave's own database: a loopback listener that serves the journal as a MariaDB master would.
 @LoopActor package final class LocalBinlogServer {
-    /// The account the database's replica logs in with; the password lives as long as this process.
+    /// The credentials that the database's replica logs in with. The password is valid for the lifetime of this process.
     package struct Login: Sendable {
         package let user: String
         package let password: String
@@ -19,7 +19,7 @@ import Replication
 
     private static let user = "ddbnode_relay"
 
-    /// Connections of the database's replica. Others can't log in, and are gone after a second.
+    /// The limit on authenticated replica connections. Other clients cannot log in and are disconnected after a second.
     private static let sessionsMax = 8
     private static let unprovenMax = 32
     private static let proofMs = 1000
@@ -31,32 +31,33 @@ import Replication
     private let unproven: Doorstep
     private var listener: Listener?
     private var sessions: [ObjectIdentifier: RelaySession] = [:]
-    /// How many replicas have connected so far.
+    /// The number of connections accepted so far.
     package private(set) var lastConnection: UInt32 = 0
     package var port: UInt16 { listener?.port ?? 0 }
 
-    /// The last sequence that the database may apply.
+    /// The last sequence number that the database may apply.
     package var limit: UInt64 = 0 {
         didSet { if limit > oldValue { journalGrew() } }
     }
 
-    /// While set, no more than this is handed out, whatever the limit is; see `ApplyHold`.
+    /// A temporary cap on the sequence numbers sent, in addition to `limit`. See `ApplyHold`.
     package var hold: UInt64? {
         didSet { journalGrew() }
     }
 
-    /// The last sequence that may be handed out now.
+    /// The last sequence number that may be sent now.
     fileprivate var upTo: UInt64 { min(limit, hold ?? .max) }
 
-    /// The journal no longer holds, or never held, what the database asked for.
+    /// Called when the journal does not contain the position that the database requested.
     package var notReaching: (@LoopActor (Position) -> Void)?
-    /// What the journal's file holds is not what was written to it.
+    /// Called when a journal file is corrupt.
     package var damaged: (@LoopActor () -> Void)?
 
-    /// Which no ordinary user can listen on, and IANA has given to nobody.
+    /// Ports that unprivileged users cannot bind and that IANA has not assigned.
     private static let privilegedPorts: ClosedRange<UInt16> = 954...988
 
-    /// - Parameter isOutlived: the database lives on where this process is killed, and believes whoever has the port then.
+    /// - Parameter isOutlived: whether the database survives if this process is killed. It would then trust any process that binds the
+    /// port.
     package init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal, isOutlived: Bool = false) throws {
         self.loop = loop
         self.log = log
@@ -96,12 +97,12 @@ import Replication
         }
     }
 
-    /// More of the journal is durable.
+    /// Sends newly available journal data to the replicas.
     package func journalGrew() {
         for session in sessions.values { session.pump() }
     }
 
-    /// It logged in; false when there is no room, which only the database itself can bring about.
+    /// Records a successful login. Returns false if the session limit is exceeded, which only the database itself can cause.
     fileprivate func proved(_ session: RelaySession) -> Bool {
         unproven.leave(session)
         return sessions.count - unproven.count <= Self.sessionsMax
@@ -112,7 +113,7 @@ import Replication
         sessions[ObjectIdentifier(session)] = nil
     }
 
-    /// Has a database cease to ask for the journal. One that is somebody else's replica stays as it is.
+    /// Stops a database from requesting the journal. A database that replicates from another source is left unchanged.
     package static func dismissReplica(_ control: ControlConnection, done: @escaping @LoopActor (DatabaseError?) -> Void) {
         control.query("SHOW SLAVE STATUS") { status in
             if case .failure(let error) = status { return done(error) }
@@ -129,12 +130,12 @@ import Replication
 
 /// One connection of the database's replica.
 @LoopActor private final class RelaySession: ChannelHandler {
-    /// Time to log in and ask for the journal; whoever only holds a place is turned out.
+    /// The timeout for logging in and requesting the binlog dump. An idle connection is closed after it.
     private static let startMsMax = 10_000
     private static let cachedReadsMax = 4
     private static let readQueue = DispatchQueue(label: "ddbnode.relay-read")
 
-    /// Held until the channel is gone: it may have something to tell until then.
+    /// A strong reference, because the channel can deliver events until it is gone.
     private let endpoint: LocalBinlogServer
     private let channel: Channel
     private var session: ReplicaSession
@@ -158,7 +159,7 @@ import Replication
         }
     }
 
-    /// No node's id, nor that of a slave without one: the database only checks that it is not its own.
+    /// An ID that no node uses, not even an unnamed slave. The database only checks that it differs from its own.
     private static let masterServerID = UInt32.max - 1
 
     package func begin() {
@@ -183,7 +184,7 @@ import Replication
                 }
             }
         } catch {
-            endpoint.log.warning("local binlog server: the database's replica sent no packet", ["error": "\(error)"])
+            endpoint.log.warning("local binlog server: the database's replica sent an invalid packet", ["error": "\(error)"])
             channel.close()
         }
     }
@@ -210,14 +211,14 @@ import Replication
         pump()
     }
 
-    /// Sends what the journal has, as fast as the replica takes it.
+    /// Sends the journal's data as fast as the replica consumes it.
     package func pump() {
-        // Writing may lead back here, when the replica took all of it at once.
+        // A write can re-enter this function if the replica accepts all the bytes at once.
         guard let reader, !isReading, !isPumping else { return }
         isPumping = true
         defer { isPumping = false }
         let (index, limit) = (endpoint.journal.index, endpoint.upTo)
-        // What was just written is in memory. A long way behind it the queue reads, so that others get their turns.
+        // Recent writes are in the page cache. A larger backlog is read on the queue, so that the loop stays responsive.
         for _ in 0..<Self.cachedReadsMax {
             guard channel.isOpen, !channel.isFull, let packets = reader.readCached(index, upTo: limit) else { break }
             send(packets)

@@ -10,18 +10,18 @@ package import Replication
 import Telemetry
 import TextProtocol
 
-/// A slave's end of the link to its master: receives into the journal what comes.
+/// A slave's end of the link to its master: appends the received events to the journal.
 @LoopActor package final class MasterConnection: Follower {
-    /// What may wait for the journal before the master is to send no more.
+    /// The limit on bytes queued for the journal before the master is paused.
     private static let pendingBytesMax = 8 << 20
 
     private unowned let slave: SlaveRole
     private let journal: Journal
     package private(set) lazy var link = LeaderLink(host, for: self)
     package var asked = AskedReads()
-    /// A snapshot is taken: over the link this node only hears and tells how far everybody is.
+    /// Whether a snapshot is being taken. The link then carries only heartbeats and progress reports.
     private var isSuspended = false
-    /// Why the journal could not be written, until it can.
+    /// The last journal write error, until a write succeeds.
     private var journalTrouble: String?
 
     package init(_ slave: SlaveRole, _ journal: Journal) {
@@ -41,7 +41,7 @@ import TextProtocol
         failAsked()
     }
 
-    /// Receives nothing before `resume()`.
+    /// Stops receiving the log until `resume()`.
     func suspend() { if !isSuspended { linkAnew(suspended: true) } }
 
     package func resume() { if isSuspended { linkAnew(suspended: false) } }
@@ -53,9 +53,9 @@ import TextProtocol
 
     // MARK: Frames
 
-    /// The disk is slower than the link: the log waits with the master. The journal is full: it waits until the database has applied some.
+    /// Applies backpressure if the disk is slower than the link, or if the journal is full and the database must apply some of it first.
     private func checkPressure() {
-        // What is whole in the newest file alone can't be purged by waiting.
+        // The newest file is never purged, so waiting cannot shrink a journal of one file.
         let canShrink = journal.index.segments.count > 1
         let isFull =
             journal.pendingBytes > Self.pendingBytesMax
@@ -63,7 +63,7 @@ import TextProtocol
         link.holdBack(isFull)
     }
 
-    /// The journal wrote or purged some.
+    /// Called when the journal has written or purged data.
     func journalMoved() {
         if link.isHeldBack { checkPressure() }
     }
@@ -82,7 +82,7 @@ import TextProtocol
         case .readAnswer(let number, let position, let refusal): answered(number, position, refusal)
         case .committed(let commitment): slave.committed(commitment)
         case .gone(let why): gone(why)
-        case .send, .joined, .members, .close: break  // the link's own
+        case .send, .joined, .members, .close: break  // handled by the link
         }
     }
 
@@ -91,14 +91,14 @@ import TextProtocol
     package func joined() {
         guard !isSuspended else { return link.watch() }
         let current = link.channel
-        // What was on its way to the disk for an earlier link must be there, or gone, before this one goes on from it.
+        // Pending writes from an earlier link must be finished or dropped before this link resumes after them.
         journal.settled { [weak self] in
             guard let self, self.link.channel === current, current?.isOpen == true else { return }
             self.link.resume(self.journal.history.runs.compactMap(\.end.gtid))
         }
     }
 
-    /// The two logs have this in common: what the journal has beyond it was never acknowledged to anybody.
+    /// Handles the last position that both logs share. Anything in the journal beyond it was never acknowledged to a client.
     private func resumed(after common: Position) {
         let epoch = link.epoch
         guard let leader = link.leader else { return }
@@ -106,8 +106,8 @@ import TextProtocol
         switch LogMatch(common: common, logEnd: journal.written, applied: context.applied.value) {
         case .same: matched()
         case .diverged(let common, let applied):
-            let why = "this node has applied \(applied), and its log parts from the master's after \(common)"
-            // What only one has was acknowledged to nobody, or was given up with an earlier master.
+            let why = "this node has applied \(applied), and its log diverges from the master's after \(common)"
+            // Transactions that only this node has were never acknowledged, or were discarded in a failover.
             if context.electsByItself || Epoch.first < epoch { slave.diverged(why) }
             return gone(why)
         case .cut(let position):
@@ -139,7 +139,7 @@ import TextProtocol
 
     private func matched() {
         link.matched(isSound: journalTrouble == nil)
-        // With a full disk it gets here five times a second.
+        // With a full disk this point is reached five times a second, so do not log it each time.
         if journalTrouble == nil {
             context.log.record("receiving from the master", ["master": "\(link.address?.description ?? "-")", "after": "\(journal.written)"])
         }
@@ -150,7 +150,7 @@ import TextProtocol
 
     private func gone(_ why: String) {
         link.state = .gone(why)
-        // Its database waits for a verdict that no such master will give.
+        // The database waits to learn the outcome of its last writes as master, which this master cannot provide.
         if slave.replica.isWaitingForVerdict { slave.diverged(why) }
         context.log.warning("the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.written)", "why": why])
         link.tell()
@@ -159,21 +159,21 @@ import TextProtocol
 
     // MARK: The journal
 
-    /// The journal begins again: what the link would go on with does not follow.
+    /// Drops the link, because the journal was reset and the stream would not continue from its new end.
     func journalReplaced() {
-        if link.isConnected { link.lost("the journal begins again") }
+        if link.isConnected { link.lost("the journal is being reset") }
     }
 
     func journalBecameDurable() {
         if journalTrouble != nil {
-            context.log.notice("the journal is written again")
+            context.log.notice("journal writes succeed again")
             journalTrouble = nil
         }
         link.tell()
     }
 
     func journalFailed(_ problem: JournalProblem) {
-        // Each attempt fails the same way until somebody makes room.
+        // Every attempt fails the same way until an operator frees space, so log the error once.
         if journalTrouble != problem.description { context.log.error("the journal can't be written", ["error": problem.description]) }
         journalTrouble = problem.description
         link.state = .journalFailed(problem.description)
@@ -182,7 +182,7 @@ import TextProtocol
 
     package func stop() {
         link.stop()
-        // Who writes on must not do so within a transaction that broke off.
+        // The next writer must not append in the middle of an incomplete transaction.
         journal.add(.dropOpenGroup)
     }
 }

@@ -5,22 +5,22 @@ import NodeCore
 import Replication
 package import TextProtocol
 
-/// Reads that wait for the master's word.
+/// Linearizable reads that wait for the master's response.
 package struct AskedReads {
     package typealias Done = @LoopActor (Result<Position, ReplyError>) -> Void
 
-    /// Of more than so many none is asked for.
+    /// The limit on outstanding requests.
     private static let waitingMax = 100_000
 
     private var waiting: [UInt64: (dueMs: Int, done: Done)] = [:]
     private var last: UInt64 = 0
-    /// Looks for those that are due, as long as one waits.
+    /// The timer that expires requests while any are waiting.
     package var timer: TimerID?
 
     package var isFull: Bool { waiting.count >= Self.waitingMax }
     package var isEmpty: Bool { waiting.isEmpty }
 
-    /// Gives the number to ask under.
+    /// Registers a read and returns its request number.
     package mutating func add(dueMs: Int, _ done: @escaping Done) -> UInt64 {
         last += 1
         waiting[last] = (dueMs, done)
@@ -29,7 +29,7 @@ package struct AskedReads {
 
     package mutating func take(_ number: UInt64) -> Done? { waiting.removeValue(forKey: number)?.done }
 
-    /// Takes those that were due by then, in the order they were asked in.
+    /// Removes and returns the reads that expired by `nowMs`, in request order.
     package mutating func take(dueBy nowMs: Int) -> [Done] {
         let due = waiting.filter { $0.value.dueMs <= nowMs }.sorted { $0.key < $1.key }
         for (number, _) in due { waiting[number] = nil }
@@ -37,15 +37,15 @@ package struct AskedReads {
     }
 }
 
-/// Reads here that ask the master what they must see.
+/// Read-index requests, which ask the master for the position that a local read must see.
 extension MasterConnection {
-    private static let lookMs = 100
+    private static let expiryCheckMs = 100
 
-    /// Asks the master, which makes sure that it is that still; `done` hears within `replication.ackTimeoutMs`, whatever becomes of the link.
+    /// Asks the master, which first confirms its leadership. `done` is called within `replication.ackTimeoutMs`, even if the link fails.
     package func ask(_ done: @escaping AskedReads.Done) {
         guard link.isReceiving, !asked.isFull else { return done(.failure(unreachable)) }
         link.ask(asked.add(dueMs: EventLoop.nowMs() + context.settings.replication.ackTimeoutMs, done))
-        watchAsked()
+        scheduleExpiry()
     }
 
     package func answered(_ number: UInt64, _ position: Position, _ refusal: String) {
@@ -53,28 +53,30 @@ extension MasterConnection {
         done(refusal.isEmpty ? .success(position) : .failure(ReplyError(.noQuorum, refusal)))
     }
 
-    /// The link may be slow or broken: then the answer may be long in coming.
-    private func watchAsked() {
+    /// Expires unanswered requests, because the link may be slow or broken.
+    private func scheduleExpiry() {
         guard asked.timer == nil, !asked.isEmpty else { return }
-        asked.timer = context.loop.after(milliseconds: Self.lookMs) { [weak self] in
+        asked.timer = context.loop.after(milliseconds: Self.expiryCheckMs) { [weak self] in
             guard let self else { return }
             self.asked.timer = nil
             for done in self.asked.take(dueBy: EventLoop.nowMs()) { done(.failure(self.unanswered)) }
-            self.watchAsked()
+            self.scheduleExpiry()
         }
     }
 
     private var unreachable: ReplyError {
         ReplyError(
-            .masterUnreachable, "the master at \(host.masterWords) can't be asked what a linearizable read must see; .consistency session reads on")
+            .masterUnreachable, "the master at \(host.masterWords) can't be reached for a linearizable read; use .consistency session to keep reading"
+        )
     }
 
     private var unanswered: ReplyError {
         ReplyError(
             .masterUnreachable,
             """
-            the master at \(host.masterWords) did not tell within \(context.settings.replication.ackTimeoutMs) ms (replication.ackTimeoutMs) what a \
-            linearizable read must see, so nothing was read; .consistency session reads on
+            the master at \(host.masterWords) did not confirm within \(context.settings.replication.ackTimeoutMs) ms \
+            (replication.ackTimeoutMs) what a \
+            linearizable read must see, so nothing was read; use .consistency session to keep reading
             """)
     }
 

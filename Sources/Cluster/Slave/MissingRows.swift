@@ -2,17 +2,17 @@ package import EventLoop
 package import MariaDBConnector
 package import NodeLogging
 
-/// Has a slave's appliers pass over rows of MEMORY tables that a restart took from this node alone: changes of them find nothing, or something else.
+/// Makes a slave's appliers skip row errors on MEMORY tables that a restart emptied on this node only.
 ///
-/// Only while such changes come, and never because of another table: the server knows no difference between tables there.
+/// IDEMPOTENT mode applies to all tables, so it is enabled only briefly and only after an error on a MEMORY table.
 @LoopActor package final class MissingRows {
     private static let passesMs = 5000
-    /// A row that is changed is not there; one that comes is.
+    /// ER_KEY_NOT_FOUND and ER_DUP_ENTRY.
     private static let errors: Set<Int> = [1032, 1062]
 
     private let control: ControlConnection
     private let log: NodeLog
-    /// Until when they pass over them, by the loop's clock; nil: they don't.
+    /// The loop time until which row errors are skipped, or nil if they are not.
     private var untilMs: Int?
 
     package init(_ control: ControlConnection, _ log: NodeLog) {
@@ -22,19 +22,19 @@ package import NodeLogging
 
     var arePassedOver: Bool { untilMs != nil }
 
-    /// `done` hears whether what stopped the appliers is passed over from now on.
+    /// Handles the error that stopped the appliers. `done` receives whether such errors are skipped from now on.
     package func stopped(_ error: Int, _ words: String, done: @escaping @LoopActor (Bool) -> Void) {
         guard Self.errors.contains(error), untilMs == nil, let table = Self.table(in: words) else { return done(false) }
         let isMemory = "SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = "
         control.query(isMemory + SQLText.literal(Array(table.utf8))) { [weak self] result in
             guard let self, let count = try? result.get().first, count == "1" else { return done(false) }
-            self.log.notice("rows of a MEMORY table that this node lost are passed over", ["table": table, "why": words])
+            self.log.notice("skipping row errors on a MEMORY table whose rows this node lost", ["table": table, "why": words])
             self.untilMs = EventLoop.nowMs() + Self.passesMs
             self.control.query("SET GLOBAL slave_exec_mode='IDEMPOTENT'") { _ in done(true) }
         }
     }
 
-    /// To be called now and then while they apply.
+    /// Restores strict mode once the period has expired. Call periodically while the appliers run.
     package func look() {
         guard let untilMs, untilMs <= EventLoop.nowMs() else { return }
         end()

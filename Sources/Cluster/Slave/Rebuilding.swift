@@ -9,21 +9,21 @@ package import Replication
 package import Snapshots
 package import TextProtocol
 
-/// A slave's way past what its database can't apply: a copy of a node that has applied it; and an operator's, who insists on a copy.
+/// Rebuilds a slave from a snapshot, either to get past a transaction that its database cannot apply or at an operator's request.
 @LoopActor package final class Rebuilding {
     private unowned let slave: SlaveRole
     private var rule: RebuildRule {
         get { slave.replica.rebuildRule }
         set { slave.replica.rebuildRule = newValue }
     }
-    private var hasSaidSpent = false
+    private var hasReportedExhaustion = false
 
     package init(_ slave: SlaveRole) { self.slave = slave }
 
     private var context: NodeContext { slave.context }
     private var snapshot: SlaveSnapshot { slave.snapshot }
 
-    /// The database was looked at: why it does not apply; nil: it does.
+    /// Handles the result of an applier check. `trouble` is nil if the database is applying.
     package func looked(_ trouble: ApplyTrouble?) {
         guard let trouble, trouble.isLasting else {
             if trouble == nil { snapshot.isNeededNoMore() }
@@ -33,12 +33,12 @@ package import TextProtocol
         switch rule.verdict(trouble, nowMs: EventLoop.nowMs()) {
         case .rebuild:
             let rebuild = SlaveSnapshot.Rebuild(floor: floor(past: trouble.after), after: trouble.after)
-            if snapshot.begin(rebuild, why: trouble.description) { hasSaidSpent = false }
+            if snapshot.begin(rebuild, why: trouble.description) { hasReportedExhaustion = false }
         case .wait: return
         case .spent:
-            guard !hasSaidSpent else { return }
-            hasSaidSpent = true
-            context.log.record("a rebuild did not help this slave's database", ["why": trouble.description, "do": Self.wayOut], as: .error)
+            guard !hasReportedExhaustion else { return }
+            hasReportedExhaustion = true
+            context.log.record("a rebuild did not help this slave's database", ["why": trouble.description, "do": Self.retryAdvice], as: .error)
         }
     }
 
@@ -50,13 +50,13 @@ package import TextProtocol
             "this slave was rebuilt, since its database could not apply a transaction", ["after": "\(after)", "rebuilds": "\(rule.rebuilds)"])
     }
 
-    /// A copy must have got past `applied`, and the journal must go on from it.
+    /// Returns the lowest usable snapshot position: past `applied`, and not before the start of the journal.
     private func floor(past applied: Position) -> Position {
         let sequence = max(applied.sequence + 1, slave.journal.index.first?.sequence ?? 0)
         return Position(GTID(domain: 0, server: applied.gtid?.server ?? WriterID.idle(context.id), sequence: sequence))
     }
 
-    // MARK: A database that does not start
+    // MARK: Database start failures
 
     package func databaseFailed(_ why: String) {
         slave.replica.databaseFailure = why
@@ -64,7 +64,7 @@ package import TextProtocol
             "this slave's database does not start; the node votes and keeps the log without it", ["why": why, "do": Self.startOrRebuild])
     }
 
-    /// Why there is no database, and what to do; nil: there is one, or it is started again.
+    /// The reason the database does not start, with advice. Nil if it is running or restarting.
     var databaseWords: String? {
         slave.replica.databaseFailure.map {
             "database does not start: \($0.replacing("\n", with: " "))\n\(Self.startOrRebuild)".replacing("\n", with: "; ")
@@ -72,22 +72,23 @@ package import TextProtocol
     }
 
     private static let startOrRebuild =
-        "mend what its log says and restart the node, or say .rebuild on this node to replace the database by a copy of another node's"
+        "fix the error in its log and restart the node, or run .rebuild on this node to replace the database with a copy of another node's"
 
-    // MARK: An operator
+    // MARK: Operator requests
 
-    /// Begins a copy, whatever the database has and whether or not it runs.
-    package func order(_ why: String = "an operator insists") throws(ReplyError) -> [ReplyField] {
-        if let words = snapshot.words { throw ReplyError(.notReady, "this slave takes a snapshot already: \(words); .status tells how far it is") }
+    /// Starts a rebuild regardless of the database's contents and of whether it is running.
+    package func order(_ why: String = "requested by an operator") throws(ReplyError) -> [ReplyField] {
+        if let words = snapshot.words { throw ReplyError(.notReady, "this slave is already taking a snapshot: \(words); .status shows the progress") }
         guard slave.link.lastHeartbeat?.nodes.contains(where: { $0.role == .master && $0.id != context.id }) ?? false else {
             throw ReplyError(
                 .masterUnreachable,
-                "this slave has not heard of its master at \(slave.host.masterWords) yet, which must tell who has what; bring the master back, then say it again"
+                "this slave has not heard from its master at \(slave.host.masterWords) yet, so it can't choose a donor; "
+                    + "bring the master back, then try again"
             )
         }
         context.log.record("a rebuild of this slave begins", ["why": why])
         rule.forget()
-        hasSaidSpent = false
+        hasReportedExhaustion = false
         snapshot.insist()
         if context.directory.state.unsettled != nil {
             slave.diverged(why)
@@ -99,27 +100,28 @@ package import TextProtocol
         return [.text("rebuild", "begun"), .text("from", context.applied.value.description)]
     }
 
-    // MARK: Telling
+    // MARK: Status
 
-    private static let wayOut = "say .rebuild on this node to have it try another copy (Docs/Operations.md, \"apply-failed\")"
+    private static let retryAdvice = "run .rebuild on this node to try another copy (Docs/Operations.md, \"apply-failed\")"
 
     package var statusRows: [[String?]] { [["rebuilds", "\(rule.rebuilds)"]] }
 
-    /// What is done about it, or is to be done: a sentence.
+    /// Returns a sentence that says what the node is doing about the failure, or what the operator should do.
     func remedy(_ trouble: ApplyTrouble) -> String {
         guard trouble.isLasting else {
             let isShort = ApplyErrorKind(error: trouble.error, words: trouble.words) == .resources
-            return isShort ? "It is tried again every 2 s: make room." : "It is tried again every 2 s."
+            return isShort ? "It is tried again every 2 s: free disk space, memory or file descriptors." : "It is tried again every 2 s."
         }
         if let words = snapshot.words { return "It is being rebuilt from a copy of another node: \(words)." }
         switch rule.verdict(trouble, nowMs: EventLoop.nowMs()) {
-        case .spent: return "A rebuild did not help\(snapshot.trouble.map { " (\($0))" } ?? ""): \(Self.wayOut)."
+        case .spent: return "A rebuild did not help\(snapshot.trouble.map { " (\($0))" } ?? ""): \(Self.retryAdvice)."
         case .wait(let milliseconds):
             return
-                "It was rebuilt a short while ago for an earlier one, and will be again in \(milliseconds / 1000 + 1) s; .rebuild on this node does it now."
+                "It was rebuilt a short while ago for an earlier failure, and will be rebuilt again in \(milliseconds / 1000 + 1) s; "
+                + ".rebuild on this node does it now."
         case .rebuild:
             guard let why = snapshot.trouble else { return "It is rebuilt from a copy of another node." }
-            return "It can't be rebuilt now (\(why)) and tries again; once that is mended, .rebuild on this node does it at once."
+            return "It can't be rebuilt now (\(why)) and tries again; once that is fixed, .rebuild on this node does it at once."
         }
     }
 }

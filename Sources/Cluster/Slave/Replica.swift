@@ -10,11 +10,11 @@ package import Replication
 package import Snapshots
 import SystemIO
 
-/// This node's database as a replica of its own journal: when it starts, from where it applies, and how far it may.
+/// This node's database as a replica of its own journal: controls when it starts, where it resumes, and how far it may apply.
 @LoopActor package final class Replica: CopiedReplica {
     private static let flushes = ["FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS"]
 
-    /// What a master's database needs, and a slave's can do without.
+    /// The durability settings that a master's database needs and a slave's does not.
     package static let durability = ["SET GLOBAL sync_binlog=1", "SET GLOBAL innodb_flush_log_at_trx_commit=1"]
 
     package let context: NodeContext
@@ -25,31 +25,32 @@ import SystemIO
     private let poll: PositionPoll
     package let applyHold: ApplyHold
     package private(set) var isDatabaseUp = false
-    /// The database was seen, so the journal is known to fit it.
+    /// Whether the database's position has been read and the journal is known to match it.
     package private(set) var isReconciled = false
     private var isPurging = false
     private var isStarted = false
     private var isClosed = false
-    /// The database had diverged from the cluster's log and was just started on a copy of the master's: where the journal differs from that copy, the journal diverged, too.
+    /// Whether a diverged database was just started on a snapshot of the master. If the journal contradicts the snapshot, the journal
+    /// diverged too.
     var holdsCopy = false
-    /// The database is not to be started before a snapshot is in its place.
+    /// Whether the database must stay down until a snapshot has replaced it.
     package var isGivenUp = false
-    /// What the database must become before it is made a replica: a snapshot's position, for one.
+    /// A hook that prepares the database before it becomes a replica, for example by setting a snapshot's position.
     package var settle: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
-    /// The database applies; `done` is for whoever serves clients.
+    /// Called when the database has started applying. Calling `done` lets the node serve clients.
     package var applies: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
-    /// The database got further.
+    /// Called when the applied position advances.
     package var moved: (@LoopActor () -> Void)?
-    /// The database's replica threads were looked at: why it does not apply; nil: it does.
+    /// Called after each check of the replica threads with the reason they are not applying, or nil if they are.
     package var looked: (@LoopActor (ApplyTrouble?) -> Void)? {
         get { applier.looked }
         set { applier.looked = newValue }
     }
-    /// The journal begins again: what a link would go on with does not follow.
+    /// Called when the journal is reset, so that the link's stream no longer continues from its end.
     var journalReplaced: (@LoopActor () -> Void)?
-    /// The database has what the cluster's log has not: it is to be built again. Why.
+    /// Called with a reason when the database contains transactions outside the cluster's log and must be rebuilt.
     package var diverged: (@LoopActor (String) -> Void)?
-    /// How much of the journal enough nodes hold.
+    /// The part of the journal that a quorum holds.
     private var limit = ApplyLimit()
     package var commitment: Commitment { limit.commitment }
 
@@ -68,35 +69,35 @@ import SystemIO
         relay.damaged = { [weak self] in self?.journalIsDamaged() }
     }
 
-    /// Hears of journal and database itself, as before another role did.
+    /// Reinstalls the journal and position callbacks after another role replaced them.
     func takesOverAgain() {
         journal.grew = { [weak self] in self?.journalGrew() }
         poll.listen()
     }
 
-    /// Of the rebuilds that it went through.
+    /// The history of this database's rebuilds.
     var rebuildRule = RebuildRule()
 
     var applierState: Applier.State { applier.state }
-    /// Why the database does not apply what is here; nil: it does, or does not run.
+    /// The reason the database fails to apply the journal, or nil if it is applying or not running.
     package var trouble: ApplyTrouble? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
 
-    /// The database does not start: why.
+    /// The reason the database does not start.
     package var databaseFailure: String?
-    /// Why the database does not get to the end of the log; nil: it does, as far as is known.
+    /// The reason the database cannot reach the end of the log, or nil if no problem is known.
     package var cause: String? { trouble?.description ?? databaseFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" } }
 
-    /// Appliers pass over rows of MEMORY tables that this node lost.
+    /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
     package var passesOverRows: Bool { applier.missingRows.arePassedOver }
 
-    /// A copy of the database is made.
     package var journalBytes: Int { journal.index.totalBytes }
     package var isCopied: Bool {
         get { applier.isCopied }
         set { applier.isCopied = newValue }
     }
 
-    /// Whether the node's log is known to its end: the journal's, unless that holds nothing and the database was not seen.
+    /// Whether the end of the node's log is known. It is unknown only while the journal is new and the database's position has not been
+    /// read.
     package var isLogKnown: Bool { isReconciled || !journal.isEmptyAndNew }
 
     /// The end of the node's log.
@@ -104,7 +105,7 @@ import SystemIO
 
     // MARK: Starting
 
-    /// Starts the database, once it is known what is to become of what it wrote as master.
+    /// Starts the database once it is known whether its last writes as master are kept or rolled back.
     func startDatabaseIfSettled() {
         guard !isStarted, !isClosed, !isGivenUp else { return }
         let unsettled = context.directory.state.unsettled
@@ -113,7 +114,7 @@ import SystemIO
         case .undecided: return
         case .takenBack:
             context.log.notice(
-                "the database starts without what it wrote last as master, which the cluster does not have", ["upto": "\(unsettled ?? .start)"])
+                "rolling back the database's last writes as master, which the cluster does not have", ["upto": "\(unsettled ?? .start)"])
             startDatabase(rollsBack: true)
         }
     }
@@ -123,12 +124,12 @@ import SystemIO
         context.database?.start(NodeDatabase.ServerStart(role: .slave, serverID: WriterID.idle(context.id), rollsBack: rollsBack))
     }
 
-    /// What a client is told while the database is not started.
+    /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
     package var isWaitingForVerdict: Bool { !isStarted }
 
     // MARK: The database
 
-    /// Makes the database apply the journal; `done` hears what is wrong, or nil.
+    /// Makes the database apply the journal. `done` receives an error message or nil.
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
         isDatabaseUp = true
         isStarted = true
@@ -141,11 +142,11 @@ import SystemIO
 
     private func findPositions(_ done: @escaping @LoopActor (String?) -> Void) {
         var statements = ["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(WriterID.idle(context.id))"]
-        // Of the recovery that took something back; towards the journal nothing of it is wanted.
+        // Semi-sync was enabled for the recovery that rolls back writes. It is not wanted when replicating from the journal.
         if context.settings.database.mode == .private { statements.append("SET GLOBAL rpl_semi_sync_slave_enabled=OFF") }
         context.control.queries(statements) { [weak self] result in
             guard let self else { return }
-            if case .failure(let error) = result { return done("the database could not be made a slave's: \(error)") }
+            if case .failure(let error) = result { return done("the database could not be configured as a slave: \(error)") }
             self.applier.positions(own: [self.context.id, .unnamed]) { [weak self] result in
                 switch result {
                 case .failure(let error): done("the database's position could not be read: \(error)")
@@ -155,7 +156,7 @@ import SystemIO
         }
     }
 
-    /// Makes journal and database fit, then has the database apply.
+    /// Reconciles the journal with the database, then starts applying.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         guard positions.hasOwnTail, context.settings.database.mode == .private else { return repairBinlog(positions, done) }
         OwnTail.isForeignWrite(context.control) { [weak self] result in
@@ -171,18 +172,20 @@ import SystemIO
     }
 
     private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        // Without syncing each commit, the machine's end may have taken rows that the binlog still names.
+        // A slave does not sync each commit, so a machine crash may have lost rows that the binlog still lists.
         let isDoubtful = context.directory.machineRestarted && positions.slave < positions.binlog && context.directory.state.unsettled == nil
         guard isDoubtful || positions.hasOwnTail else { return join(positions, done) }
-        // The tables decide, the journal fills in. With the binlog as it is, strict GTIDs would refuse the master's next transactions.
-        context.log.warning("the database's binlog says other than its tables; the journal replays what they lack", ["after": "\(positions.slave)"])
-        // A DDL statement that is whole but for its bookkeeping counts as applied, where the machine did not go down.
+        // The tables are authoritative and the journal replays the rest. Without a binlog reset, GTID strict mode would reject the next
+        // transactions.
+        context.log.warning(
+            "the database's binlog disagrees with its tables; replaying the missing transactions from the journal", ["after": "\(positions.slave)"])
+        // A DDL statement that completed except for its position update counts as applied, unless the machine crashed.
         let applied = isDoubtful ? positions.slave : max(positions.slave, positions.binlog)
-        // Before the binlog that tells of it is gone.
+        // Store the doubt before the reset deletes the binlog that shows it.
         if positions.hasOwnTail {
             do throws(SystemError) { try context.directory.keep(doubtAfter: applied) } catch { return done("\(error)") }
         }
-        // An empty binlog would say that nothing came before it.
+        // An empty binlog state would claim that no transactions preceded it.
         let state = applied.gtid.map { ["SET GLOBAL gtid_binlog_state='\($0)'"] } ?? []
         context.control.queries(["STOP SLAVE", "RESET MASTER"] + state) { [weak self] result in
             if case .failure(let error) = result { return done("the database's binlog could not be reset: \(error)") }
@@ -190,11 +193,11 @@ import SystemIO
         }
     }
 
-    /// The database's tables are what its positions say.
+    /// Aligns the journal with the database, whose tables now match its positions.
     private func join(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         let repaired = positions.slave < positions.binlog ? positions.binlog : nil
         let applied = max(positions.slave, positions.binlog)
-        // What was given up with an earlier master, another transaction may have the number of by now.
+        // A sequence number truncated in a failover may have been reused since, so compare the whole GTID.
         let parts = journal.history.contradicts(applied) || context.directory.state.unsettled != nil && !journal.history.holds(applied)
         if parts, !holdsCopy {
             let why = "its database is at \(applied), which the cluster's log does not hold"
@@ -213,28 +216,28 @@ import SystemIO
         if commitment != .all { committed(.upTo(applied)) }
         let reaches = !parts && (journal.index.first ?? journal.written) <= applied && applied <= journal.written
         if reaches || (journal.index.segments.isEmpty && journal.written == applied) { return startApplying(repaired, done) }
-        context.log.notice("the journal begins again", ["journal": "\(journal.written)", "database": "\(applied)"])
-        // What is not in the journal must be durable in the database.
+        context.log.notice("the journal is being reset to the database's position", ["journal": "\(journal.written)", "database": "\(applied)"])
+        // Transactions that are not in the journal must be durable in the database.
         context.control.queries(Self.flushes) { [weak self] result in
             if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
-            // Now, not before: a link made meanwhile would go on behind what the journal ended with.
+            // Drop the link only now: a link opened during the flush would resume after the journal's old end.
             self?.journalReplaced?()
             self?.journal.startOver(after: applied) { [weak self] problem in
-                if let problem { return done("the journal could not begin again: \(problem)") }
+                if let problem { return done("the journal could not be reset: \(problem)") }
                 self?.startApplying(repaired, done)
             }
         }
     }
 
-    /// The database asked for what the journal does not hold, so the two are brought together again.
+    /// Reconciles again, because the database requested a position that the journal does not contain.
     private func journalDoesNotReach(_ position: Position) {
         guard isDatabaseUp, isReconciled, !isClosed else { return }
         isReconciled = false
-        snapshots.close("the giving node's database is brought in line with its journal")
+        snapshots.close("the donor is reconciling its database with its journal")
         let done: @LoopActor (String?) -> Void = { [weak self] problem in
             guard let self, let problem else { return }
-            self.context.log.error("journal and database do not fit", ["error": problem])
-            // The database asks again, and so does this.
+            self.context.log.error("the journal and the database could not be reconciled", ["error": problem])
+            // The database will repeat its request, which triggers another attempt.
             self.isReconciled = true
         }
         applier.positions(own: [context.id, .unnamed]) { [weak self] result in
@@ -245,13 +248,13 @@ import SystemIO
         }
     }
 
-    /// The files are looked through as at a start; what the database lacks then, it asks for.
+    /// Rescans and repairs the journal as at startup. The database then requests whatever it lacks.
     private func journalIsDamaged() {
         guard !isClosed else { return }
         journalReplaced?()
         journal.lookThrough { [weak self] problem in
             guard let self else { return }
-            if let problem { return self.context.log.error("the damaged journal can't be brought in order", ["error": "\(problem)"]) }
+            if let problem { return self.context.log.error("the damaged journal can't be repaired", ["error": "\(problem)"]) }
             self.journal.tellFindings(self.context.log)
         }
     }
@@ -276,15 +279,15 @@ import SystemIO
         applier.databaseIsDown()
     }
 
-    // MARK: How far
+    // MARK: Apply limit
 
-    /// What may be applied of what is here.
+    /// The position up to which the journal may be applied.
     var mayApply: Position { limit.position(written: journal.written, durable: journal.received) }
 
-    /// So much is committed.
+    /// Records a new commit position.
     package func committed(_ new: Commitment) { if limit.committed(new, applied: context.applied.value) { limitMoved() } }
 
-    /// The master is no longer heard, and all that it sent is written.
+    /// Called when the link to the master has ended and everything it sent is written.
     package func linkEnded() {
         guard commitment == .all else { return }
         limit.linkEnded(written: journal.written)
@@ -298,7 +301,7 @@ import SystemIO
         startDatabaseIfSettled()
     }
 
-    /// Not past what is durable here: a database that is ahead of its journal leaves a gap in it.
+    /// Limits applying to what is durable here, because a database that is ahead of its journal leaves a gap in the journal.
     private func limitRelay() {
         switch commitment {
         case .all: relay.limit = .max
@@ -306,7 +309,7 @@ import SystemIO
         }
     }
 
-    /// More of the journal is durable.
+    /// Called when more of the journal is durable.
     package func becameDurable() {
         limitRelay()
         poll.goalMoved()
@@ -317,7 +320,7 @@ import SystemIO
         poll.goalMoved()
     }
 
-    /// Forgets what the database has, once the database's own files have it durably: it runs without syncing each commit.
+    /// Purges applied journal files. The database is flushed first, because it does not sync each commit.
     package func purge() {
         let applied = context.applied.value
         guard isDatabaseUp, isReconciled, !isPurging, journal.index.canPurge(upTo: applied) else { return }
@@ -332,16 +335,16 @@ import SystemIO
         }
     }
 
-    // MARK: The end
+    // MARK: Promotion and shutdown
 
-    /// The database is its master's no more, but its own, with all of the journal; `done` hears what is wrong.
+    /// Stops replication and restores durability, once the database has applied the whole journal. `done` receives an error message or nil.
     package func release(_ done: @escaping @LoopActor (String?) -> Void) {
         applier.databaseIsDown()
         poll.stop()
         let statements =
             ["STOP SLAVE", "RESET SLAVE ALL"] + Self.durability + Self.flushes
         context.control.queries(statements) { result in
-            if case .failure(let error) = result { done("the database could not be made a master's: \(error)") } else { done(nil) }
+            if case .failure(let error) = result { done("the database could not be configured as a master: \(error)") } else { done(nil) }
         }
     }
 

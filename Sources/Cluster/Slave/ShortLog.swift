@@ -6,12 +6,12 @@ package import NodeLogging
 package import NodeStorage
 import Replication
 
-/// Watches over a log that ends before what the node once acknowledged, because its disk lost some. The link fetches that again like anything else that
-/// is missing. Until then the node can't be elected, and votes as if it still had the whole log.
+/// Monitors a log that ends before the position the node once acknowledged, because its disk lost data. The link fetches the lost part like
+/// any other backlog. Until then the node cannot be elected, and it votes as if it still had the whole log.
 @LoopActor package final class ShortLog {
     private unowned let slave: SlaveRole
     private var lost = LostTail()
-    private var isTold = false
+    private var isReported = false
     private var isSettling = false
 
     package init(_ slave: SlaveRole) { self.slave = slave }
@@ -20,52 +20,58 @@ import Replication
     private var journal: Journal { slave.journal }
     private var replica: Replica { slave.replica }
 
-    /// What votes go by, where that is more than the log has.
+    /// The acknowledged position. Votes use it if it is beyond the end of the log.
     package var acknowledged: LogEnd { journal.promise.logEnd }
 
-    /// Whether it lacks something. Before the database was seen nobody knows where the log ends.
+    /// Whether acknowledged data is missing. False while the end of the log is still unknown.
     package var isShort: Bool { replica.isLogKnown && LogEnd(replica.logEnd) < acknowledged }
 
     package func linkEnded() { lost.linkEnded() }
 
-    /// A heartbeat came, or the journal or the database got further.
+    /// Re-evaluates the log after a heartbeat, or after progress in the journal or the database.
     package func look() {
         guard isShort else { return whole() }
-        if !isTold, replica.isReconciled || replica.isWaitingForVerdict {
-            isTold = true
+        if !isReported, replica.isReconciled || replica.isWaitingForVerdict {
+            isReported = true
             context.log.error(
-                "this node's log ends before what it once acknowledged; it is not elected before it has that again",
-                ["has": "\(replica.logEnd)", "acknowledged": acknowledgedWords, "found": found ?? "nothing wrong with the files that are there"])
+                "this node's log ends before what it once acknowledged; it can't be elected until it has fetched the missing part",
+                [
+                    "has": "\(replica.logEnd)", "acknowledged": acknowledgedDescription,
+                    "found": found ?? "nothing wrong with the files that are there",
+                ])
         }
         guard case .receiving = slave.link.state, slave.link.isHeard, let heartbeat = slave.link.lastHeartbeat, !isSettling else { return }
         if lost.isSettled(leaderEnd: heartbeat.position, epoch: slave.link.epoch, durable: journal.received) { settle() }
     }
 
-    /// What was acknowledged beyond is not the cluster's: its leader does not have it.
+    /// Lowers the acknowledged mark to the end of the journal. The leader lacks anything beyond it, so that is not part of the cluster's
+    /// log.
     private func settle() {
         isSettling = true
         journal.promise(only: journal.received) { [weak self] problem in
             guard let self else { return }
             self.isSettling = false
-            if let problem { return self.context.log.error("the mark of what was acknowledged can't be written", ["error": "\(problem)"]) }
+            if let problem {
+                return self.context.log.error("the acknowledged position can't be written to the journal's mark", ["error": "\(problem)"])
+            }
             self.look()
         }
     }
 
     private func whole() {
-        guard isTold, replica.isLogKnown else { return }
-        isTold = false
-        context.log.notice("this node has again all that it once acknowledged", ["has": "\(replica.logEnd)"])
+        guard isReported, replica.isLogKnown else { return }
+        isReported = false
+        context.log.notice("this node has recovered everything it acknowledged", ["has": "\(replica.logEnd)"])
     }
 
-    private var acknowledgedWords: String {
+    private var acknowledgedDescription: String {
         switch journal.promise {
         case .upTo(let position): "\(position)"
         case .unknown: "unknown"
         }
     }
 
-    /// What was wrong with the journal's files when they were opened; nil: nothing but what a crash leaves.
+    /// The damage found when the journal was opened, or nil if there was at most a torn tail from a crash.
     private var found: String? {
         let words = journal.findings.compactMap { finding -> String? in
             switch finding.kind {
@@ -77,45 +83,45 @@ import Replication
         return words.isEmpty ? nil : words.joined(separator: "; ")
     }
 
-    // MARK: Telling
+    // MARK: Status
 
     package var statusRows: [[String?]] {
-        [["journal.acknowledged", acknowledgedWords], ["journal.damage", isShort ? found ?? "its end is missing" : "none"]]
+        [["journal.acknowledged", acknowledgedDescription], ["journal.damage", isShort ? found ?? "its end is missing" : "none"]]
     }
 
-    /// What `.status` says, as whole sentences; nil: nothing is missing.
+    /// The sentences that `.status` shows, or nil if nothing is missing.
     package var health: String? {
         guard isShort else { return nil }
         let lost = found.map { "the journal is damaged: \($0)." } ?? "the end of its journal, or of its database's binlog, is gone."
-        let beyond = journal.promise == .unknown ? "how far it acknowledged is not known" : "it acknowledged up to \(acknowledgedWords)"
+        let beyond = journal.promise == .unknown ? "how far it acknowledged is not known" : "it acknowledged up to \(acknowledgedDescription)"
         let repair =
             if case .receiving = slave.link.state { "It fetches what is missing from its master." } else {
-                "What is missing comes from another node that has it, once that leads. If there is none, .promote force on the node that has most"
+                "What is missing comes from another node that has it, once that leads. If there is none, .promote force on the most up-to-date node"
                     + " gives up what was acknowledged beyond that."
             }
         return "This node has lost a part of its log: \(lost) It has up to \(replica.logEnd), and \(beyond);"
-            + " until it has that again it can't be master, and helps nobody into office who has less. \(repair)"
+            + " until it has that again it can't be master, and votes for no node that has less. \(repair)"
     }
 }
 
 extension Journal {
-    /// Says what was wrong with its files, and what became of that.
+    /// Logs the problems found in the journal's files and how they were handled.
     package func tellFindings(_ log: NodeLog) {
         for finding in findings {
             let (file, offset, bytes) = (finding.file, "\(finding.offset)", "\(finding.bytes)")
             switch finding.kind {
             case .tornEnd:
                 log.warning(
-                    "what a crash left behind the journal's last whole transaction is cut off",
+                    "truncated a torn tail after the journal's last complete transaction",
                     ["file": file, "offset": offset, "bytes": bytes, "why": finding.why])
             case .damage(let folder):
                 log.record(
                     "the journal is damaged: it ends before the damage now, and what came behind is fetched again from another node",
                     ["file": file, "offset": offset, "bytes": bytes, "why": finding.why, "kept": folder], as: .error)
-            case .startLost: log.error("where the journal begins is not known any more; the database tells", ["file": file, "why": finding.why])
+            case .startLost: log.error("the journal's start position is lost; using the database's position", ["file": file, "why": finding.why])
             case .markLost:
                 log.error(
-                    "how far this node acknowledged is not known any more; it neither votes nor is elected before it has followed a master",
+                    "this node's acknowledged position is lost; it can't vote or be elected until it has followed a master",
                     ["file": file, "why": finding.why])
             }
         }

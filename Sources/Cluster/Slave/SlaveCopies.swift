@@ -5,11 +5,11 @@ package import NodeStorage
 import Replication
 import Snapshots
 
-/// When a slave takes a copy of another node's database, and when it gives one of its own.
+/// The conditions under which a slave receives or donates a snapshot.
 extension SlaveRole: SnapshotJoiner {
-    /// The master told how far it is, or that it can't send what comes next.
+    /// Decides whether a snapshot is needed, after the master reported its position or that it cannot send the next transaction.
     func considerSnapshot() {
-        // Over a link whose logs don't fit no heartbeat comes.
+        // No heartbeats arrive over a link whose logs do not match.
         if snapshot.isForced, link.isJoined { return snapshot.beginForced() }
         guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.isHeard else { return }
         let gone: String? = if case .gone(let why) = link.state { why } else { nil }
@@ -18,21 +18,21 @@ extension SlaveRole: SnapshotJoiner {
     }
 
     package var isTakingSnapshot: Bool { snapshot.isUnderWay }
-    /// As master it could only pass the log on.
+    /// Whether this node, if elected, could only ship its log and not serve clients.
     package var cannotServe: Bool { replica.cause != nil || isTakingSnapshot || context.probe.trouble != nil || link.isIncompatible }
     func suspendLink() { master.suspend() }
     func resumeLink() { master.resume() }
 
-    /// Why no snapshot of its database can be given; nil: it can.
+    /// The reason this node cannot donate a snapshot, or nil if it can.
     package var snapshotRefusal: String? {
-        if snapshot.isUnderWay { return "it takes a snapshot itself" }
-        guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else { return "its database does not apply now" }
-        return context.applied.value == .start ? "it has nothing yet" : nil
+        if snapshot.isUnderWay { return "it is taking a snapshot itself" }
+        guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else { return "its database is not applying the log" }
+        return context.applied.value == .start ? "it has no data yet" : nil
     }
 
     package func partedIsReplaced() { replica.holdsCopy = true }
 
-    /// The snapshot is in place of files on which no database was started.
+    /// Called when a snapshot has replaced the files of a database that was never started.
     func snapshotReplaced() {
         replica.isGivenUp = false
         replica.startDatabaseIfSettled()

@@ -12,12 +12,13 @@ package import Snapshots
 import Telemetry
 package import TextProtocol
 
-/// What a node does that follows a master, or looks for one: receives the master's events into its journal, and has its database apply them from there.
+/// The role of a node that follows or looks for a master: receives the master's events into the journal, from which the database applies
+/// them.
 @LoopActor package final class SlaveRole: FollowingRole {
     private static let tickMs = 500
-    /// A database that has more to apply and gets no further for so long is not catching up.
+    /// A database with a backlog counts as stalled after this long without progress.
     private static let stalledMs = 3000
-    /// A frame's text holds 1 KiB.
+    /// A text field in a frame holds at most 1 KiB.
     private static let causeBytesMax = 900
 
     package let context: NodeContext
@@ -29,21 +30,21 @@ package import TextProtocol
     package private(set) lazy var shortLog = ShortLog(self)
     package private(set) lazy var master = MasterConnection(self, journal)
     private var timer: TimerID?
-    /// Nobody reads it yet; a slave that became master would need it for the others.
+    /// Purges the slave's binlog, keeping what the other nodes would need if this slave became master.
     private lazy var binlog = BinlogPurge(context) { [unowned self] in
         link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(\.received).min() ?? .start
     }
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var freshness = Freshness()
     private var backlog = Backlog()
-    /// Where the database was at the last tick, and since when it is there with more to apply.
+    /// The applied position at the last tick, and since when the database has been stuck there with a backlog.
     private var standstill = (position: Position.start, sinceMs: EventLoop.nowMs())
     package let writeRefusal: ReplyError? = nil
     package var link: LeaderLink { master.link }
     package var journal: Journal { replica.journal }
     package var isDatabaseUp: Bool { replica.isDatabaseUp }
 
-    /// - Parameter master: where to look for the master first; nil: it will say so itself.
+    /// - Parameter master: the first address to try, or nil to wait for the master to announce itself.
     package init(_ host: any FollowingHost, _ replica: Replica, master: NodeAddress?) {
         context = host.context
         self.host = host
@@ -60,12 +61,12 @@ package import TextProtocol
         replica.diverged = { [weak self] in self?.diverged($0) }
         replica.looked = { [weak self] in
             self?.rebuilding.looked($0)
-            // The master must not choose it as the next one.
+            // Report the failure at once, so that the master does not choose this node as its successor.
             if $0 != nil { self?.link.tell() }
         }
         snapshot.rebuilt = { [weak self] in self?.rebuilding.ended($0, isInUse: $1) }
         journal.becameDurable = { [weak self] in
-            // First of all the master: a commit waits for that.
+            // Acknowledge to the master first, because a commit waits for it.
             self?.master.journalBecameDurable()
             self?.replica.becameDurable()
         }
@@ -76,10 +77,10 @@ package import TextProtocol
         tickLater()
     }
 
-    /// Looks for its master, and starts the database as soon as that may run.
+    /// Connects to the master, and starts the database as soon as that is allowed.
     package func begin() {
         replica.startDatabaseIfSettled()
-        // Without a database's word an empty journal does not know where it ends.
+        // An empty journal has no known end until the database reports its position.
         if replica.isLogKnown || replica.isGivenUp { link.begin() }
     }
 
@@ -92,7 +93,7 @@ package import TextProtocol
     private func applies(_ done: @escaping @LoopActor (String?) -> Void) {
         link.begin()
         if !snapshot.isUnderWay { master.resume() }
-        // A slave that has nothing yet would answer that there is nothing: it serves once it has what its master has.
+        // An empty slave would return empty results, so it serves only once it has caught up with its master.
         guard context.applied.value == .start else { return done(nil) }
         let earlier = whenCaughtUp
         whenCaughtUp = {
@@ -104,16 +105,16 @@ package import TextProtocol
     package func databaseFailed(_ why: String) -> Bool {
         if snapshot.databaseFailed(why) { return true }
         if context.directory.state.unsettled != nil {
-            diverged("its database can't give up what only it has: \(why.prefix(300))")
+            diverged("its database can't roll back the writes that only it has: \(why.prefix(300))")
             return true
         }
-        // Of a cluster that knows it, a node votes and keeps the log without a database, too.
+        // A known voter keeps voting and receiving the log even without a database.
         guard context.membership.configuration.voters.contains(context.id), context.settings.database.mode == .private else { return false }
         rebuilding.databaseFailed(why)
         return true
     }
 
-    /// The database has what the cluster has not, so it is built again.
+    /// Schedules a rebuild, because the database contains transactions that the cluster does not have.
     package func diverged(_ why: String) {
         context.log.record("this node's database parted from the cluster; it is built again from a snapshot", ["why": why], as: .error)
         snapshot.isNeeded(why)
@@ -124,7 +125,7 @@ package import TextProtocol
         if let error = snapshot.notReady { return error }
         if let words = rebuilding.databaseWords { return ReplyError(.databaseDown, words) }
         guard replica.isWaitingForVerdict else { return nil }
-        return ReplyError(.notReady, "this node was master, and finds out what became of its last writes before it serves; try again shortly")
+        return ReplyError(.notReady, "this node was master, and must learn the outcome of its last writes before it serves; try again shortly")
     }
 
     package func databaseIsDown() {
@@ -136,13 +137,13 @@ package import TextProtocol
 
     // MARK: The link
 
-    /// This node has another number.
+    /// Updates the database's server ID after this node was assigned a new ID.
     package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) {
         guard isDatabaseUp else { return done() }
         context.control.query("SET GLOBAL server_id=\(WriterID.idle(id))") { _ in done() }
     }
 
-    /// Who this node is, to whoever gives a snapshot.
+    /// Returns the identity that this node presents to a snapshot donor.
     package func hello() throws -> Frame.Hello { try context.hello() }
 
     package var ack: Frame.Ack {
@@ -151,13 +152,13 @@ package import TextProtocol
             members: "\(context.membership.configuration.stamp)")
     }
 
-    /// The word, and after a blank why it can't apply, where that is so.
+    /// The state word, followed by a space and the apply error if there is one.
     private var ackState: String {
         guard let trouble = replica.trouble else { return stateWord }
         return String(decoding: "\(stateWord) \(trouble.description)".replacing("\n", with: " ").utf8.prefix(Self.causeBytesMax), as: UTF8.self)
     }
 
-    /// The master told how far it is, or the database got further.
+    /// Called when the master has reported its position or the database has advanced.
     func checkCaughtUp() {
         if let heartbeat = link.lastHeartbeat { freshness.heard(heartbeat.position, nowMs: link.lastHeartbeatMs) }
         freshness.applied(context.applied.value)
@@ -169,7 +170,7 @@ package import TextProtocol
 
     package func committed(_ new: Commitment) { replica.committed(new) }
 
-    // MARK: Time
+    // MARK: Timer
 
     private func tickLater() {
         timer = context.loop.after(milliseconds: Self.tickMs) { [weak self] in self?.tick() }
@@ -191,7 +192,7 @@ package import TextProtocol
         tickLater()
     }
 
-    // MARK: Telling
+    // MARK: Status
 
     package func linkArrived(_ channel: Channel, rest: [UInt8]) {
         host.refuseLink(channel, of: "slave")
@@ -200,23 +201,24 @@ package import TextProtocol
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { master.ask(done) }
     package var stalenessMs: Int? { freshness.stalenessMs(nowMs: EventLoop.nowMs()) }
 
-    /// A master knows no times from before it became one, so what it tells may be too little. Nil: it has not caught up since its start.
+    /// Returns this slave's lag, or nil if it has not caught up since it started. The lag `told` by the master can be too low, because a
+    /// master has no commit times from before its promotion.
     package func lagMs(told: Int?) -> Int? {
         guard context.applied.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
         return stalenessMs.map { max(told ?? 0, $0 - Self.tickMs) }
     }
 
-    /// Why it can't be elected though it follows.
+    /// The reason this node cannot be elected although it follows the master.
     package var shortLogWords: String? { shortLog.health }
 
-    /// How much of what its master told of last it has not applied, estimated; nil: not known.
+    /// Estimates the unapplied bytes up to the master's last reported position. Returns nil if unknown.
     package func lagBytes() -> Int? {
         var now = backlog
         now.look(at: journal.index, applied: context.applied.value)
         return link.lastHeartbeat.flatMap { now.bytes(from: context.applied.value, to: $0.position) }
     }
 
-    /// Commits wait for a quorum that this node's journal counts for.
+    /// Whether commits wait for a quorum that this node's journal counts toward.
     package var isSynchronous: Bool {
         link.state == .receiving && replica.commitment != .all && context.membership.configuration.holders.contains(context.id)
     }
@@ -248,8 +250,8 @@ package import TextProtocol
 
     package func statusRows() -> [[String?]] {
         var rows: [[String?]] = [
-            ["received", "\(journal.received)"], ["committed", commitmentWords], ["applied", "\(context.applied.value)"],
-            ["link", linkWords], ["link.received_bytes", "\(link.receivedBytes)"], ["applier", applierWords],
+            ["received", "\(journal.received)"], ["committed", commitmentDescription], ["applied", "\(context.applied.value)"],
+            ["link", linkDescription], ["link.received_bytes", "\(link.receivedBytes)"], ["applier", applierDescription],
             ["journal.files", "\(journal.index.segments.count)"], ["journal.bytes", "\(journal.index.totalBytes)"],
         ]
         rows += shortLog.statusRows + snapshot.statusRows + rebuilding.statusRows
@@ -261,7 +263,7 @@ package import TextProtocol
         return rows + host.snapshots.statusRows + binlog.statusRows
     }
 
-    private var commitmentWords: String {
+    private var commitmentDescription: String {
         switch replica.commitment {
         case .all: "\(journal.received)"
         case .upTo(let position): "\(position)"
@@ -270,7 +272,7 @@ package import TextProtocol
 
     private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
 
-    private var linkWords: String {
+    private var linkDescription: String {
         if let words = snapshot.words { return "taking-snapshot: \(words)" }
         return switch link.state {
         case .connecting: "connecting to \(masterWords)"
@@ -280,7 +282,7 @@ package import TextProtocol
         }
     }
 
-    private var applierWords: String {
+    private var applierDescription: String {
         switch replica.applierState {
         case .stopped: "stopped"
         case .running: "running"
@@ -290,7 +292,7 @@ package import TextProtocol
 
     package var health: String {
         guard let lost = shortLog.health else { return healthOfLink }
-        // The rest may say that all is well.
+        // Omit the link's health here, because it may say that all is well.
         if case .receiving = link.state, snapshot.words == nil, replica.trouble == nil { return lost }
         return lost + " " + healthOfLink
     }
@@ -301,7 +303,7 @@ package import TextProtocol
         }
         if let words = snapshot.words { return "This slave takes a snapshot of the cluster's data: \(words)." }
         if replica.isWaitingForVerdict {
-            return "This node was master; it starts its database once the cluster has told it what became of its last writes."
+            return "This node was master; it starts its database once it has learned the outcome of its last writes from the cluster."
         }
         guard isDatabaseUp else {
             return rebuilding.databaseWords.map { "This slave's \($0)." } ?? "This slave's database is down; the node starts it again."
@@ -313,23 +315,23 @@ package import TextProtocol
                 return "This slave has heard nothing of its master at \(masterWords) for \(silentMs) ms; it serves what it has."
             }
             let behind = context.applied.value < (link.lastHeartbeat?.position ?? .start)
-            return behind ? behindWords : "All is well: this slave has what its master has."
+            return behind ? behindMessage : "All is well: this slave has what its master has."
         case .connecting, .away: return "This slave \(link.unreachedWords); it serves what it has and tries again."
         case .gone(let why):
             return "This slave needs a snapshot: its master's binlog does not hold what comes next (\(why))."
                 + (snapshot.trouble.map { " There is none: \($0)." } ?? "")
-        case .refused(let why): return "This slave is not let in by its master: \(why)"
+        case .refused(let why): return "This slave was refused by its master: \(why)"
         case .journalFailed(let why): return "This slave can't write its journal: \(why)"
         }
     }
 
-    private var behindWords: String {
+    private var behindMessage: String {
         let stillMs = standstill.position == context.applied.value ? EventLoop.nowMs() - standstill.sinceMs : 0
         guard stillMs >= Self.stalledMs else { return "This slave follows its master and is catching up." }
         let why =
             replica.isCopied
-            ? "it gives another node a snapshot, and goes on after that"
-            : "the next transaction is a long one, or waits for a lock; .sessions tells who is in a transaction here"
+            ? "it is sending a snapshot to another node, and resumes afterwards"
+            : "the next transaction is a long one, or waits for a lock; .sessions shows the open transactions here"
         return "This slave receives its master's log, but has applied nothing for \(stillMs / 1000) s: \(why)."
     }
 
@@ -337,6 +339,6 @@ package import TextProtocol
         context.loop.cancel(timer)
         master.stop()
         snapshot.stop()
-        host.snapshots.close("the node that gave it is a slave no longer")
+        host.snapshots.close("the donor is no longer a slave")
     }
 }

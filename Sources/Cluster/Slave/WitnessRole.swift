@@ -10,13 +10,13 @@ package import Replication
 import SystemIO
 package import TextProtocol
 
-/// What a node does that only votes: listens to the leader, answers its heartbeats, and keeps on disk who is in sync. It holds no data.
+/// The role of a node that only votes: it responds to the leader's heartbeats and stores the in-sync set. It holds no data.
 @LoopActor package final class WitnessRole: FollowingRole, Follower {
     private static let tickMs = 500
 
     private let context: NodeContext
     private unowned let host: any FollowingHost
-    /// No statement comes so far that it would matter.
+    /// The value is irrelevant, because statements are refused before the role is consulted.
     package let role = Role.slave
     package private(set) lazy var link = LeaderLink(host, for: self)
     private var timer: TimerID?
@@ -24,7 +24,7 @@ package import TextProtocol
     package let writeRefusal: ReplyError? = nil
     package let stalenessMs: Int? = nil
 
-    /// - Parameter master: where to look for the master first.
+    /// - Parameter master: the first address to try.
     package init(_ host: any FollowingHost, master: NodeAddress?) {
         context = host.context
         self.host = host
@@ -59,32 +59,32 @@ package import TextProtocol
         switch action {
         case .resumeAt:
             link.matched()
-            context.log.notice("attending the master", ["master": masterWords])
+            context.log.notice("following the master as a witness", ["master": masterWords])
             link.tell()
         case .heard, .committed, .readAnswer, .gone, .format, .append, .dropOpenGroup: break  // a witness holds no log
-        case .send, .joined, .members, .close: break  // the link's own
+        case .send, .joined, .members, .close: break  // handled by the link
         }
     }
 
     // MARK: Voting
 
-    /// Its vote goes to these alone: who they are is all it knows of anybody's log.
+    /// The only nodes that this witness votes for. It knows nothing else about any node's log.
     package var trusted: [NodeID] { context.directory.state.inSync?.members ?? [] }
 
-    /// The leader has it keep this; what is on disk after that, or nil where nothing could be stored.
+    /// Stores the leader's record if it is newer. Returns the record now on disk, or nil if storing failed.
     package func keep(_ record: InSyncRecord) -> InSyncRecord? {
         guard record.isNewer(than: context.directory.state.inSync) else { return context.directory.state.inSync }
         do throws(SystemError) { try context.directory.keep(record) } catch {
-            context.log.error("who is in sync could not be stored, so the master is not answered", ["error": "\(error)"])
+            context.log.error("the in-sync set could not be stored, so the master gets no response", ["error": "\(error)"])
             return nil
         }
-        context.log.notice("in sync by the master's word", ["nodes": inSyncWords, "epoch": "\(record.epoch)"])
+        context.log.notice("stored the master's in-sync set", ["nodes": inSyncDescription, "epoch": "\(record.epoch)"])
         return record
     }
 
-    private var inSyncWords: String { trusted.isEmpty ? "-" : trusted.map { "\($0)" }.joined(separator: ",") }
+    private var inSyncDescription: String { trusted.isEmpty ? "-" : trusted.map { "\($0)" }.joined(separator: ",") }
 
-    // MARK: Telling
+    // MARK: Status
 
     package var ack: Frame.Ack {
         Frame.Ack(
@@ -102,14 +102,14 @@ package import TextProtocol
     }
 
     package func statusRows() -> [[String?]] {
-        var rows: [[String?]] = [["in_sync", inSyncWords], ["link", linkWords]]
+        var rows: [[String?]] = [["in_sync", inSyncDescription], ["link", linkDescription]]
         if link.lastHeartbeat != nil { rows.append(["master.last_heard_ms", "\(EventLoop.nowMs() - link.lastHeartbeatMs)"]) }
         return rows
     }
 
     private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
 
-    private var linkWords: String {
+    private var linkDescription: String {
         switch link.state {
         case .connecting: "connecting to \(masterWords)"
         case .receiving: "attending \(masterWords)"
@@ -119,13 +119,13 @@ package import TextProtocol
 
     package var health: String {
         switch link.state {
-        case .receiving: "All is well: this witness hears its master, and would vote for these nodes: \(inSyncWords)."
+        case .receiving: "All is well: this witness hears its master, and would vote for these nodes: \(inSyncDescription)."
         case .connecting, .away: "This witness \(link.unreachedWords); it tries again, and votes meanwhile."
-        case .refused(let why), .gone(let why), .journalFailed(let why): "This witness is not let in by its master: \(why)"
+        case .refused(let why), .gone(let why), .journalFailed(let why): "This witness was refused by its master: \(why)"
         }
     }
 
-    // MARK: What is for nodes with data
+    // MARK: Requirements that apply only to data nodes
 
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) { done(nil) }
     package func databaseIsDown() {}
