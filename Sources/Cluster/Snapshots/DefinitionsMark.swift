@@ -4,7 +4,7 @@ package import MariaDBServer
 import NodeCore
 import TableChecksums
 
-/// What a database's definitions are known by, all together: another one where any of them was made, changed or dropped.
+/// A fingerprint of all schema objects in a server. It changes when any of them is created, altered or dropped.
 struct DefinitionsMark: Equatable {
     private static let sql = """
         SET STATEMENT group_concat_max_len=268435456 FOR SELECT MD5(GROUP_CONCAT(line ORDER BY line SEPARATOR '\\n')) AS mark FROM (\

@@ -7,7 +7,7 @@ import NodeLogging
 import NodeStorage
 import TableChecksums
 
-/// A slave's external database as the target of logical snapshots: whether its contents may go, and the load that replaces them.
+/// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be replaced.
 @LoopActor final class ExternalFilling {
     private static let retryFirstMs = 1000
     private static let retryLastMs = 60_000
@@ -15,9 +15,9 @@ import TableChecksums
 
     private let context: NodeContext
     private var running: SnapshotLoad?
-    /// Counts the loads: what an earlier one still tells is of no interest.
+    /// A generation counter, used to ignore callbacks from earlier loads.
     private var loads = 0
-    /// Nothing more is to be found out about the contents.
+    /// Whether the origin of the contents has been determined.
     private var isSettled = false
     private var retry: TimerID?
     private var retryMs = 0
@@ -26,9 +26,9 @@ import TableChecksums
 
     private func files() throws(ServerProblem) -> ExternalFiles { try ExternalFiles(directory: context.directory.path) }
 
-    // MARK: Whose the contents are
+    // MARK: Origin of the contents
 
-    /// The databases with something in them, but for the server's own and the node's.
+    /// Lists the non-empty databases, except the system databases and the node's own.
     private func userDatabases(_ done: @escaping @LoopActor (Result<[String], DatabaseError>) -> Void) {
         let notOwn = "NOT IN \(DefinitionSQL.systems)"
         context.control.query(
@@ -40,7 +40,7 @@ import TableChecksums
         ) { result in done(result.map { $0.rows.compactMap { $0.first ?? nil }.filter { $0 != "ddbnode" } }) }
     }
 
-    /// The server was connected to, and no load is due: what is in it now tells whose it is.
+    /// Determines the origin of the server's contents. Call after connecting, if no load is pending.
     func lookAround(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
             let files = try files()
@@ -51,9 +51,9 @@ import TableChecksums
                     let names = try result.get()
                     if names.isEmpty { try files.keep(.cluster) }
                     guard !names.isEmpty, let self else { return done(nil) }
-                    self.lookAtPosition(files, done)
+                    self.checkPosition(files, done)
                 } catch {
-                    done("what it holds could not be seen: \(error)")
+                    done("its databases could not be listed: \(error)")
                 }
             }
         } catch {
@@ -61,30 +61,30 @@ import TableChecksums
         }
     }
 
-    /// What is in a server that has executed nothing of the cluster's log did not come from there.
-    private func lookAtPosition(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
+    /// Marks the contents as foreign if the server has executed nothing from the cluster's log.
+    private func checkPosition(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
         context.control.query("SELECT @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_pos AS binlog") { result in
             do {
                 let found = try result.get()
                 if (found["slave"] ?? "").isEmpty, (found["binlog"] ?? "").isEmpty { try files.keep(.own) }
                 done(nil)
             } catch {
-                done("where it is could not be seen: \(error)")
+                done("its GTID position could not be read: \(error)")
             }
         }
     }
 
-    /// The master's log goes on from the database's position: what is in it came from the cluster, unless it was there before.
+    /// Marks the contents as the cluster's once replication continues from the database's position, unless they are known to be foreign.
     package func isFollowing() {
         guard !isSettled, context.applied.value > .start else { return }
         isSettled = true
         do {
             let files = try files()
             if try files.origin() == nil { try files.keep(.cluster) }
-        } catch { context.log.warning("whose databases these are could not be stored", ["error": "\(error)"]) }
+        } catch { context.log.warning("the origin of the external databases could not be stored", ["error": "\(error)"]) }
     }
 
-    /// Why the server's contents may not be replaced; nil: they may.
+    /// Calls `done` with the reason the server's contents must not be replaced, or with nil if they may be.
     func whyNotReplaceable(_ done: @escaping @LoopActor (String?) -> Void) {
         userDatabases { [weak self] result in
             guard let self else { return }
@@ -98,7 +98,7 @@ import TableChecksums
                     move them elsewhere, or fill it by hand (Docs/Operations.md, "Rebuilding a slave")
                     """)
             } catch {
-                done("what the external database holds can't be seen: \(error)")
+                done("the external server's databases can't be listed: \(error)")
             }
         }
     }
@@ -109,7 +109,7 @@ import TableChecksums
     func willLoad(_ position: Position) throws(ServerProblem) { try files().begin(position) }
     package func accept() throws(ServerProblem) { try files().accept() }
 
-    /// Replaces the server's databases by those of the snapshot, from the beginning; `done` hears what went wrong, or nil.
+    /// Replaces the server's databases with the snapshot's, starting from scratch. `done` receives an error message or nil.
     package func load(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
         databaseIsDown()
         let number = loads
@@ -122,9 +122,9 @@ import TableChecksums
         }
     }
 
-    /// Drops every database but the server's own.
+    /// Drops every database except the system databases.
     private func clear(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
-        // Functions were let in where they come from, and rows are what is logged of them.
+        // Trusting function creators is safe: the donor accepted these functions, and their effects are logged as rows.
         let before = ["STOP SLAVE", "SET GLOBAL log_bin_trust_function_creators=1", "SET SESSION sql_log_bin=0, foreign_key_checks=0"]
         context.control.queries(before) { [weak self] result in
             if case .failure(let error) = result { return done("\(error)") }
@@ -159,7 +159,7 @@ import TableChecksums
         load.start()
     }
 
-    /// Ends a load that is under way.
+    /// Cancels a load in progress.
     package func databaseIsDown() {
         loads += 1
         context.loop.cancel(retry)

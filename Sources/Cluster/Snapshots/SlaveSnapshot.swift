@@ -11,26 +11,26 @@ package import Replication
 import SystemIO
 package import TextProtocol
 
-/// A slave's way to a copy of another node's database: whether it needs one, attempts until one is whole, and the change from the old files to the new.
+/// A slave's snapshot transfer: decides whether one is needed, retries until one is complete, and replaces the old files with the new ones.
 ///
-///     idle ──need──► taking ──whole──► replacing ──started──► idle
-///                      ▲  └─broken─► the next node, or pausing ─┘
-///                                               └─does not start─► the old files again
+///     idle ──needed──► taking ──complete──► replacing ──started──► idle
+///                        ▲  └─failed─► next donor, or pausing ─┘
+///                                                    └─start fails─► old files restored
 @LoopActor package final class SlaveSnapshot {
     private enum State {
         case idle
         case taking(SnapshotFetch)
-        /// The last attempt broke off.
+        /// The last attempt failed, and the next waits for the backoff.
         case pausing(why: String)
-        /// The new files are put in place, or the server starts on them.
+        /// The new files are being installed, or the server is starting on them.
         case replacing(Position)
     }
 
-    /// A copy in place of a database whose log goes on: the journal keeps all that this node acknowledged, and receives meanwhile.
+    /// A snapshot that replaces only the database. The journal keeps everything this node acknowledged and continues to receive.
     package struct Rebuild {
-        /// A copy of less is of no use.
+        /// The lowest usable snapshot position.
         package let floor: Position
-        /// The last transaction before the one that can't be applied; nil: an operator insists.
+        /// The last transaction before the one that cannot be applied, or nil if an operator requested the rebuild.
         package let after: Position?
 
         package init(floor: Position, after: Position?) {
@@ -41,33 +41,33 @@ package import TextProtocol
 
     private static let retryFirstMs = 2000
     private static let retryLastMs = 60_000
-    /// Where nobody has one to give, or a copy did not start: not sooner than this.
+    /// The delay before the next attempt if no node can donate a snapshot, or if the database did not start on one.
     private static let declinedMs = 60_000
     private static let queue = DispatchQueue(label: "ddbnode.snapshot")
 
     private let context: NodeContext
     private unowned let slave: any SnapshotJoiner
     private let external: ExternalFilling
-    /// Whom to ask, the next one first.
+    /// The remaining donors, in the order to try them.
     private var donors: ArraySlice<NodeStatus> = []
-    /// Where the last copy of a slave's database began: the master is asked where that was of no use.
+    /// The position of the last snapshot from a slave. If that snapshot did not help, the next is requested from the master.
     private var givenBySlave: Position?
-    /// Why the database can't stay as it is.
+    /// The reason the database must be replaced.
     private var forced: String?
-    /// The copy takes the place of a database that parted from the cluster's log.
-    private var isInPlaceOfParted = false
-    /// Of a copy that is taken to get past a transaction, or because an operator insists.
+    /// Whether the snapshot replaces a database that diverged from the cluster's log.
+    private var replacesDiverged = false
+    /// Set if the snapshot is taken to get past a transaction, or at an operator's request.
     private var rebuild: Rebuild?
-    /// A rebuild ended; whether the database runs on the copy.
+    /// Called when a rebuild has ended. `isInUse` is true if the database now runs on the snapshot.
     package var rebuilt: (@LoopActor (_ rebuild: Rebuild, _ isInUse: Bool) -> Void)?
     private var state = State.idle
     private var retryMs = SlaveSnapshot.retryFirstMs
     private var retry: TimerID?
     private var notBeforeMs = 0
     private var isStopped = false
-    /// Once only: whatever is wrong then is not the snapshot's fault.
-    private var hasPutBack = false
-    /// Why there was none, or can't be one.
+    /// The old files are restored only once, because a further failure is not caused by the snapshot.
+    private var hasRestoredOldFiles = false
+    /// The reason the last snapshot failed or none can be taken.
     package private(set) var trouble: String?
     private lazy var record = SnapshotRecord(context: context)
 
@@ -77,12 +77,12 @@ package import TextProtocol
         external = ExternalFilling(context)
     }
 
-    // MARK: Telling
+    // MARK: Status
 
-    /// A copy is on its way: the link for events has to wait.
+    /// Whether a snapshot is in progress.
     package var isUnderWay: Bool { if case .idle = state { false } else { true } }
 
-    /// The node's log is there and goes on, whatever becomes of its database.
+    /// Whether the node's log is intact and continues, regardless of what happens to its database.
     package var keepsLog: Bool {
         switch state {
         case .idle: true
@@ -91,7 +91,7 @@ package import TextProtocol
         }
     }
 
-    /// How far the copy is, as a part of a sentence; nil where there is none under way.
+    /// A phrase describing the snapshot's progress, or nil if none is in progress.
     package var words: String? {
         switch state {
         case .idle: nil
@@ -102,7 +102,7 @@ package import TextProtocol
         }
     }
 
-    /// What clients are told who can't be served because of it.
+    /// The error for clients while a snapshot is in progress.
     package var notReady: ReplyError? {
         words.map { ReplyError(.notReady, "this slave takes a snapshot of the cluster's data: \($0); try again later") }
     }
@@ -115,17 +115,17 @@ package import TextProtocol
 
     // MARK: Deciding
 
-    /// The database can't stay as it is, whatever the master's binlog holds.
+    /// Forces a snapshot, regardless of what the master's binlog contains.
     package func isNeeded(_ why: String) { forced = why }
     package var isForced: Bool { forced != nil }
 
-    /// The master is there, and the database can't stay as it is.
+    /// Starts a forced snapshot. Call once the master is reachable.
     package func beginForced() {
         guard let forced, case .idle = state, !isStopped else { return }
         begin(forced)
     }
 
-    /// Takes a copy of a node that has at least `rebuild.floor`; true when it has begun, or is about to.
+    /// Starts a snapshot from a node that has reached `rebuild.floor`. Returns true if it has started or is about to.
     package func begin(_ rebuild: Rebuild, why: String) -> Bool {
         guard case .idle = state, !isStopped, EventLoop.nowMs() >= notBeforeMs else { return false }
         self.rebuild = rebuild
@@ -133,7 +133,7 @@ package import TextProtocol
         return true
     }
 
-    /// What was in the database's way is gone by itself.
+    /// Cancels an automatic rebuild, because the apply failure has cleared by itself.
     package func isNeededNoMore() {
         guard rebuild?.after != nil else { return }
         switch state {
@@ -146,10 +146,10 @@ package import TextProtocol
         slave.resumeLink()
     }
 
-    /// An operator insists: what was put off is done now.
+    /// Clears the retry delay at an operator's request.
     package func insist() { notBeforeMs = 0 }
 
-    /// The master, which is there, told how far it is, or that it can't send what comes next.
+    /// Decides whether to take a snapshot, after the master reported its position or that it cannot send the next transaction.
     package func consider(_ facts: SnapshotRule.Facts) {
         guard case .idle = state, !isStopped else { return }
         switch SnapshotRule(replaysMax: context.settings.replication.snapshotAfterTransactions).need(facts) {
@@ -159,7 +159,7 @@ package import TextProtocol
         }
     }
 
-    /// The database is filled by statements: it is external, or a snapshot of an external one waits to be loaded into it.
+    /// Whether the restore is logical: the database is external, or a logical snapshot is waiting to be loaded.
     private var isExternal: Bool { context.settings.database.mode == .external || (try? external.pending()) != nil }
 
     private func begin(_ why: String) {
@@ -177,30 +177,30 @@ package import TextProtocol
 
     private func start(_ why: String) {
         record.began(why)
-        // Where the log is known, it goes on: what this node acknowledges counts all the while.
+        // In a rebuild with a known log, keep receiving, so that this node's acknowledgements still count.
         if rebuild == nil || !slave.isLogKnown { slave.suspendLink() }
         take()
     }
 
     private func take() {
-        // Much may have changed since the last attempt.
+        // The cluster may have changed since the last attempt.
         let nodes = slave.knownNodes
-        // Where nobody knows how far this node acknowledged, the master alone is sure to have that.
+        // If this node's acknowledged position is unknown, only the master is sure to have reached it.
         let (promise, isUnknown) = rebuild != nil || isForced ? (.start, false) : slave.promise.floor
         donors = SnapshotDonors.inOrder(nodes, own: context.id, floor: max(floor, promise), sparesMaster: sparesMaster && !isUnknown)[...]
         trouble = nil
         askNext()
     }
 
-    /// What is here may have been acknowledged: a copy of less would take that away.
+    /// The lowest acceptable snapshot position. Local data may have been acknowledged, and an older snapshot would lose it.
     ///
-    /// Of a node whose log parted from the cluster's, its own end says nothing; its master alone is sure to have all that it ever answered for.
+    /// The end of a diverged log is meaningless. Only the master is then sure to have everything that this node ever acknowledged.
     private var floor: Position { rebuild?.floor ?? (isForced ? .start : max(slave.written, context.applied.value)) }
     private var sparesMaster: Bool { rebuild != nil || givenBySlave != floor && !isForced }
 
     private func askNext() {
-        guard let donor = donors.popFirst() else { return pause("no master is known, which must tell who has what") }
-        // The master may be reached under another address than it tells.
+        guard let donor = donors.popFirst() else { return pause("no master is known, so no donor can be chosen") }
+        // The master may be reachable at a different address from the one it advertises.
         let known = donor.role == .master ? slave.masterAddress : nil
         guard let address = known ?? NodeAddress(donor.address) else { return over(.failed("its address can't be read"), donor) }
         state = .taking(SnapshotFetch(context, from: donor, at: address, floor: floor) { [weak self] in self?.over($0, donor) })
@@ -218,10 +218,10 @@ package import TextProtocol
         }
     }
 
-    /// Asks the next node, where there is one.
+    /// Tries the next donor. Returns false if there is none.
     private func skips(_ donor: NodeStatus, _ why: String) -> Bool {
         guard !donors.isEmpty else { return false }
-        context.log.warning("there is no snapshot of that node; the next one is asked", ["from": donor.wordsAsDonor, "why": why])
+        context.log.warning("the donor provided no snapshot; trying the next one", ["from": donor.wordsAsDonor, "why": why])
         askNext()
         return true
     }
@@ -233,7 +233,7 @@ package import TextProtocol
         retryMs = min(retryMs * 2, Self.retryLastMs)
     }
 
-    /// Back to the binlog, as far as that reaches.
+    /// Abandons the snapshot and resumes replication from the binlog, as far as that is possible.
     private func giveUp(_ why: String) {
         record.gaveUp(why)
         trouble = why
@@ -249,7 +249,7 @@ package import TextProtocol
         state = .replacing(position)
         retryMs = Self.retryFirstMs
         let isForced = forced != nil
-        (forced, isInPlaceOfParted) = (nil, isForced)
+        (forced, replacesDiverged) = (nil, isForced)
         do throws(SystemError) { try context.directory.keep(unsettled: nil) } catch { return giveUp("\(error)") }
         // A logical snapshot is loaded when the node next connects to the database.
         do { if kind == .logical { try external.willLoad(position) } } catch { return giveUp("\(error)") }
@@ -260,7 +260,7 @@ package import TextProtocol
         slave.replaceDatabase {
             if isForced {
                 let kept = try SavedBinlog.keep(of: directory + "/mariadb", in: directory + "/cut-off", as: name)
-                log.warning("the binlog of the database that is replaced is kept for a look", ["folder": kept])
+                log.warning("the binlog of the database that is replaced is kept for inspection", ["folder": kept])
             }
             if kind == .physical { try SnapshotFiles(directory: directory).swap() }
         } done: { [weak self] problem in
@@ -270,20 +270,20 @@ package import TextProtocol
         }
     }
 
-    /// The server takes connections: where it runs on a snapshot that it does not know the position of, it is told. `done` hears what is wrong.
+    /// Sets the position of a server that has just started on a snapshot, if one is pending. `done` receives an error message or nil.
     package func settle(_ done: @escaping @LoopActor (String?) -> Void) {
         if isExternal { return settleExternal(done) }
         do {
             guard let position = try SnapshotFiles(directory: context.directory.path).pending(), let gtid = position.gtid else { return done(nil) }
             state = .replacing(position)
-            // With a position that is behind the tables, what follows on it would be applied twice.
+            // If the position were set behind the tables' contents, the following transactions would be applied twice.
             context.control.query("SELECT @@GLOBAL.gtid_slave_pos AS slave") { [weak self] result in
                 guard let self else { return }
                 let told: SmallResult
                 do { told = try result.get() } catch { return done("the snapshot's position could not be read: \(error)") }
                 let found = Position(list: told["slave"] ?? "") ?? .start
-                guard found > position else { return self.teach(position, gtid, done) }
-                let problem = "it holds \(found) and was said to be at \(position)"
+                guard found > position else { return self.setPosition(position, gtid, done) }
+                let problem = "it holds \(found) but the donor reported \(position)"
                 if !self.databaseFailed(problem) { done(problem) }
             }
         } catch {
@@ -291,7 +291,7 @@ package import TextProtocol
         }
     }
 
-    // MARK: An external database
+    // MARK: External databases
 
     private func settleExternal(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
@@ -301,16 +301,16 @@ package import TextProtocol
                 guard let self else { return }
                 if let problem { return done("the snapshot could not be loaded: \(problem)") }
                 guard let gtid = position.gtid else { return done("the snapshot has no position") }
-                self.teach(position, gtid, done)
+                self.setPosition(position, gtid, done)
             }
         } catch {
             done("\(error)")
         }
     }
 
-    private func teach(_ position: Position, _ gtid: GTID, _ done: @escaping @LoopActor (String?) -> Void) {
-        // Before the mark is gone, what the server was told must be on disk: a slave's database does not sync each commit.
-        // The binlog's state first: with a commit before it that is not on disk yet, it waits for the server's next flush, for up to a second.
+    private func setPosition(_ position: Position, _ gtid: GTID, _ done: @escaping @LoopActor (String?) -> Void) {
+        // The position must be durable before the pending marker is removed, and a slave's database does not sync each commit. Set the
+        // binlog state first: after an unsynced commit it would wait up to a second for the server's next flush.
         let statements = [
             "STOP SLAVE", "RESET MASTER", "SET GLOBAL gtid_binlog_state='\(gtid)'", "SET GLOBAL gtid_slave_pos='\(gtid)'",
             "FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS",
@@ -344,12 +344,12 @@ package import TextProtocol
     }
 
     private func inUse(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
-        hasPutBack = false
+        hasRestoredOldFiles = false
         record.ended(at: position)
         state = .idle
         trouble = nil
-        if isInPlaceOfParted { slave.partedIsReplaced() }
-        isInPlaceOfParted = false
+        if replacesDiverged { slave.partedIsReplaced() }
+        replacesDiverged = false
         endRebuild(isInUse: true)
         done(nil)
     }
@@ -362,15 +362,15 @@ package import TextProtocol
 
     package func databaseIsDown() { external.databaseIsDown() }
 
-    /// The link goes on from where the database is.
+    /// Called when replication continues from the database's position.
     package func isFollowing() { if isExternal { external.isFollowing() } }
 
-    /// The server will not start by itself. True where it ran on a snapshot: then what was there before it is put back.
+    /// Handles a server that fails to start. If it was starting on a snapshot, restores the previous files and returns true.
     package func databaseFailed(_ why: String) -> Bool {
         let directory = context.directory.path
         let isPending = (try? SnapshotFiles(directory: directory).pending()) ?? nil
-        guard !isExternal, isPending != nil, !hasPutBack else { return false }
-        hasPutBack = true
+        guard !isExternal, isPending != nil, !hasRestoredOldFiles else { return false }
+        hasRestoredOldFiles = true
         endRebuild(isInUse: false)
         context.log.error("the database does not start on the snapshot; the old files are put back", ["why": why])
         slave.replaceDatabase {
@@ -381,7 +381,7 @@ package import TextProtocol
         return true
     }
 
-    // MARK: Time
+    // MARK: Timer
 
     package func tick() { if case .taking(let taking) = state { taking.tick() } }
 

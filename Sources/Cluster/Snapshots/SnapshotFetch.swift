@@ -9,7 +9,7 @@ import NodeStorage
 import PeerTransport
 import Replication
 
-/// One attempt to get a snapshot of one node: dials it, feeds what comes to the restore, until the copy is whole or something broke.
+/// One attempt to fetch a snapshot from one donor: connects and streams the data into the restore until it completes or fails.
 @LoopActor final class SnapshotFetch {
     package enum Phase: Equatable {
         case connecting
@@ -19,16 +19,16 @@ import Replication
     }
 
     package enum End {
-        /// Whole, on disk, beside the database that is there.
+        /// The snapshot is complete and on disk, alongside the existing database.
         case ready(Position, SnapshotKind)
-        /// Another attempt may come through.
+        /// Another attempt may succeed.
         case failed(String)
-        /// That node gives none, now or later.
+        /// The donor cannot provide a snapshot, now or later.
         case refused(String)
     }
 
     private static let connectTimeoutMs = 3000
-    /// What may wait for the disk before the link is not read any further.
+    /// The limit on bytes queued for the disk before reading from the link pauses.
     private static let pendingBytesMax: UInt64 = 4 << 20
     private static let logEveryMs = 10_000
 
@@ -37,21 +37,21 @@ import Replication
     private let address: NodeAddress
     /// Logical if either of the two databases is external, because its files are not the node's.
     private var kind: SnapshotKind
-    /// What this node holds already: a copy of less is of no use.
+    /// The lowest usable snapshot position, given what this node already holds.
     private let floor: Position
     private var whenOver: (@LoopActor (End) -> Void)?
     private var channel: PeerChannel?
     private var restore: (any SnapshotReceiver)?
     private var taken: UInt64 = 0
     private var lastLogMs = EventLoop.nowMs()
-    /// Not reading, it can't blame the other for its silence.
+    /// The last time reading was seen paused. The donor's silence during a pause does not count toward the timeout.
     private var pausedMs = 0
     private var lastTakenMs = EventLoop.nowMs()
     package private(set) var phase = Phase.connecting
-    /// That came so far.
+    /// The bytes received so far.
     package private(set) var bytes: UInt64 = 0
 
-    /// Begins at once; `over` is called once, unless `stop()` came first.
+    /// Starts immediately. `over` is called once, unless `stop()` is called first.
     package init(_ context: NodeContext, from donor: NodeStatus, at address: NodeAddress, floor: Position, over: @escaping @LoopActor (End) -> Void) {
         self.context = context
         self.donor = donor
@@ -66,19 +66,19 @@ import Replication
         do throws(Digests.NoRandomness) {
             channel = try PeerChannel(context, donor.id, at: address, connectMs: Self.connectTimeoutMs) { [weak self] in self?.heard($0) }
         } catch {
-            // Not from within: who makes this one waits for it.
+            // Fail asynchronously, because the caller of `init` does not hold this object yet.
             context.loop.after(milliseconds: 0) { [weak self] in self?.fail("\(error)") }
         }
     }
 
-    private var donorWords: String { donor.wordsAsDonor }
+    private var donorName: String { donor.wordsAsDonor }
 
-    /// How far it is, as a part of a sentence.
+    /// A phrase describing the progress.
     package var words: String {
         switch phase {
-        case .connecting: "connecting to \(donorWords)"
-        case .queued(let ahead): "waiting for its turn at \(donorWords), \(ahead) other\(ahead == 1 ? "" : "s") first"
-        case .receiving: "receiving from \(donorWords), \(bytes) bytes so far"
+        case .connecting: "connecting to \(donorName)"
+        case .queued(let ahead): "waiting for its turn at \(donorName), \(ahead) other\(ahead == 1 ? "" : "s") first"
+        case .receiving: "receiving from \(donorName), \(bytes) bytes so far"
         case .preparing: "making what was received consistent, \(bytes) bytes"
         }
     }
@@ -94,7 +94,7 @@ import Replication
             kind = .logical
             dial()
         case .ended(let refusal): if refusal.reason == .noSnapshot { end(.refused(refusal.words)) } else { fail(refusal.words) }
-        case .answered: fail("it sent what was not asked for")
+        case .answered: fail("it sent an unexpected response")
         }
     }
 
@@ -103,7 +103,7 @@ import Replication
         case .queued(let ahead):
             guard restore == nil, ahead > 0, phase != .queued(ahead: ahead) else { return }
             phase = .queued(ahead: ahead)
-            context.log.notice("waiting for a snapshot", ["from": donorWords, "ahead": "\(ahead)"])
+            context.log.notice("waiting for a snapshot", ["from": donorName, "ahead": "\(ahead)"])
         case .piece(let piece):
             if restore == nil { beginRestore() }
             bytes += UInt64(piece.count)
@@ -115,7 +115,7 @@ import Replication
                 return fail("its copy is at \(done.position), and this node holds \(floor) already")
             }
             restore.finish(SnapshotSummary(bytes: done.bytes, digest: done.digest, position: done.position))
-            // What is left to do needs nobody else.
+            // The remaining work does not need the donor.
             hangUp()
         }
     }
@@ -124,7 +124,7 @@ import Replication
 
     private func beginRestore() {
         phase = .receiving
-        context.log.notice("receiving a snapshot", ["from": donorWords])
+        context.log.notice("receiving a snapshot", ["from": donorName])
         let directory = context.directory.path
         let heard: @Sendable (SnapshotRestore.Event) -> Void = { [weak self] event in LoopActor.post { self?.heard(event) } }
         let restore: any SnapshotReceiver =
@@ -151,20 +151,20 @@ import Replication
         }
     }
 
-    /// The disk is slower than the link: the link waits.
+    /// Pauses the link while the disk is slower than the network.
     private func checkPressure() { channel?.isPaused = bytes - taken > Self.pendingBytesMax }
 
-    // MARK: Time and end
+    // MARK: Timeouts and completion
 
-    /// Called from time to time.
+    /// Checks the timeouts and logs progress. Call periodically.
     package func tick() {
         let now = EventLoop.nowMs()
         let limit = context.settings.replication.peerTimeoutMs
         if let channel, channel.isPaused {
-            // Not reading, it can't blame the other for its silence, nor hear that it was given up there.
+            // While paused, this end can neither detect the donor's silence nor learn that the donor aborted.
             pausedMs = now
-            // The other, if it lives, gives up first and knows why.
-            guard now - lastTakenMs <= 2 * limit else { return fail("what came could not be unpacked for \(now - lastTakenMs) ms") }
+            // Wait twice the timeout, so that a live donor aborts first and reports the reason.
+            guard now - lastTakenMs <= 2 * limit else { return fail("the restore made no progress for \(now - lastTakenMs) ms") }
         } else if let channel, channel.isConnected {
             let silentMs = now - max(channel.lastHeardMs, pausedMs)
             guard silentMs <= limit else { return fail("nothing was heard for \(silentMs) ms") }
@@ -182,7 +182,7 @@ import Replication
         over(how)
     }
 
-    /// Gives up; what was received is removed unless it is whole.
+    /// Cancels the fetch. The received data is removed unless it is complete.
     package func stop() {
         whenOver = nil
         restore?.cancel()
@@ -197,6 +197,6 @@ import Replication
 }
 
 extension NodeStatus {
-    /// Who a snapshot comes from, as a part of a sentence.
+    /// A phrase naming this node as a snapshot donor.
     var wordsAsDonor: String { role == .master ? "the master, node \(id) at \(address)" : "node \(id) at \(address)" }
 }

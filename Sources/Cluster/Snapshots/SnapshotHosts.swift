@@ -3,41 +3,41 @@ package import EventLoop
 import NodeCore
 package import NodeStorage
 
-/// What giving a snapshot asks of the node whose database is copied.
+/// The node whose database is copied, as the snapshot server sees it.
 @LoopActor package protocol SnapshotDonor: AnyObject {
-    /// Why its database can't be copied now; nil: it can.
+    /// The reason the database cannot be copied now, or nil if it can.
     var snapshotRefusal: String? { get }
-    /// What a slave's database applies; nil on a master.
+    /// The slave's replica, or nil on a master.
     var copied: (any CopiedReplica)? { get }
 }
 
 /// A slave's replication, while its database is copied.
 @LoopActor package protocol CopiedReplica: AnyObject {
-    /// Its database may rest for the copy.
+    /// Whether a copy is in progress, during which the appliers may be stopped.
     var isCopied: Bool { get set }
-    /// Of the journal, which grows meanwhile.
+    /// The size of the journal, which keeps growing during the copy.
     var journalBytes: Int { get }
 }
 
-/// What taking a snapshot asks of the slave that needs one, and has it do.
+/// The services and callbacks that a snapshot transfer needs from the receiving slave.
 @LoopActor package protocol SnapshotJoiner: AnyObject {
-    /// Its log is there, and what it acknowledges counts.
+    /// Whether the end of the slave's log is known, so that its acknowledgements count.
     var isLogKnown: Bool { get }
-    /// How far that goes.
+    /// The end of the slave's log.
     var written: Position { get }
-    /// What it once acknowledged.
+    /// The highest position that the slave has acknowledged.
     var promise: JournalMark.Promise { get }
-    /// As its master last told.
+    /// The nodes as the master last reported them.
     var knownNodes: [NodeStatus] { get }
     var masterAddress: NodeAddress? { get }
     func suspendLink()
     func resumeLink()
-    /// Stops the private database, has `work` change its files, and starts it again; `done` hears what went wrong with them.
+    /// Stops the private database, runs `work` on its files, and restarts it. `done` receives the error from `work`, if any.
     func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void)
-    /// Lets go of an external database and connects to it again.
+    /// Disconnects from an external database and reconnects.
     func reconnectDatabase(_ why: String)
-    /// The database runs on the cluster's log again, which the journal may still contradict; it is about to be looked at.
+    /// Called when a snapshot has replaced a diverged database. The journal may still contradict it and is checked next.
     func partedIsReplaced()
-    /// The snapshot is in place of files on which no database was started.
+    /// Called when a snapshot has replaced the files of a database that was never started.
     func snapshotReplaced()
 }

@@ -4,19 +4,19 @@ import NodeCore
 import NodeLogging
 import Telemetry
 
-/// Puts on record why a slave took a snapshot, and how long that took.
+/// Records in the audit log why a slave took a snapshot and how long it took.
 @LoopActor struct SnapshotRecord {
     private static let causeMax = 300
-    /// One that begins so soon after the last was given up belongs to the same incident.
+    /// A snapshot that starts within this time after the last one was abandoned belongs to the same incident.
     private static let againMs = 120_000
 
     let context: NodeContext
-    /// Nil where it began before the node's start.
+    /// Nil if the snapshot began before this process started.
     var beginning: (atMs: Int, why: String)?
-    /// Who gave the copy that is whole.
+    /// The node that provided the completed snapshot.
     var donor: NodeID?
     var hasFailed = false
-    /// Why the last one was given up. While that lasts the same comes every minute, and would push all else off the record.
+    /// The reason the last snapshot was abandoned. It can recur every minute, so it is recorded once to avoid flooding the audit log.
     var refusal: String?
     var gaveUpMs = 0
 
@@ -32,7 +32,7 @@ import Telemetry
         let event = "there is no snapshot to be had"
         context.measures.snapshotsFailed += 1
         context.log.error(event, ["why": why])
-        // What a program printed follows the first line, and is for the log alone.
+        // The lines after the first are a tool's output and go only to the regular log.
         let cause = String(why.prefix { $0 != "\n" }.prefix(Self.causeMax))
         if refusal != cause { AuditLog.node.add(event, [("why", cause), ("took_ms", tookMs.map { "\($0)" } ?? "-")]) }
         (refusal, gaveUpMs) = (cause, EventLoop.nowMs())
@@ -44,7 +44,7 @@ import Telemetry
         if !hasFailed { AuditLog.node.add("the snapshot broke off; it is tried until it is whole, and the log tells why", []) }
         hasFailed = true
         context.measures.snapshotsFailed += 1
-        context.log.warning("the snapshot broke off; it is begun again", ["why": why, "retry_ms": "\(retryMs)"])
+        context.log.warning("the snapshot broke off; retrying", ["why": why, "retry_ms": "\(retryMs)"])
     }
 
     mutating func ended(at position: Position) {

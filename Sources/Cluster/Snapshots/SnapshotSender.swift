@@ -13,37 +13,37 @@ import Telemetry
 
 extension StreamHash: StreamDigest {}
 
-/// One node's snapshot, from this node's database into its channel as fast as that takes it.
+/// Streams a snapshot of this node's database to one joiner, as fast as the channel accepts it.
 @LoopActor package final class SnapshotSender {
     package typealias End = Result<Frame.SnapshotDone, LinkRefusal>
 
-    private static let wordsMax = 1000
+    private static let messageLengthMax = 1000
     private static let queue = DispatchQueue(label: "ddbnode.snapshot-size")
 
     private let context: NodeContext
     private unowned let server: SnapshotServer
     private let channel: Channel
     package let kind: SnapshotKind
-    /// Who it is for.
+    /// The name of the receiving node.
     package let joiner: String
     private let over: @LoopActor (End) -> Void
     private var source: SnapshotSource?
-    /// Whose database is copied, where that applies another node's log.
+    /// The replica being copied, if this node is a slave.
     private var replica: (any CopiedReplica)?
-    /// What the databases were made of when a logical copy began.
+    /// The schema fingerprint at the start of a logical copy.
     private var definitions: DefinitionsMark?
-    /// Pieces that were asked for: the next are read while one is sent.
+    /// The number of outstanding read requests. The next pieces are read while one is being sent.
     private var asked = 0
     private static let askedMax = 4
     private var isOver = false
     private var bytes: UInt64 = 0
     private var expectedBytes: UInt64?
-    /// How much the joiner had taken when that last changed, and when it was.
+    /// The bytes that the joiner had consumed at its last progress, and the time of that progress.
     private var taken: UInt64 = 0
     private var takenMs = 0
     private var beganMs = 0
 
-    /// `over` hears that all was sent, or why not; unless `close()` came first.
+    /// `over` is called on completion or failure, unless `close()` is called first.
     package init(
         _ context: NodeContext, _ server: SnapshotServer, _ channel: Channel, _ kind: SnapshotKind, joiner: String,
         over: @escaping @LoopActor (End) -> Void
@@ -56,14 +56,14 @@ extension StreamHash: StreamDigest {}
         self.over = over
     }
 
-    /// How far it is, as a part of a sentence.
+    /// A phrase describing the progress.
     var progress: String { "\(bytes) bytes to \(joiner)" + (expectedBytes.map { ", of about \(max($0, bytes)) bytes" } ?? "") }
 
     func isQueued(behind count: Int) { if !channel.isFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) } }
 
-    /// It is this one's turn.
+    /// Starts the copy once this sender is first in the queue.
     package func begin() {
-        guard let target = context.administrator else { return fail("the giving node's database is down") }
+        guard let target = context.administrator else { return fail("the donor's database is down") }
         if let refusal = server.refusal(kind) { return fail(refusal.words) }
         context.log.notice("giving a snapshot", ["to": joiner, "kind": "\(kind)"])
         beganMs = EventLoop.nowMs()
@@ -80,12 +80,12 @@ extension StreamHash: StreamDigest {}
         }
     }
 
-    /// A definition that changed behind the position, and stands in the copy all the same, can't be applied there. A slave rests for it, a master is
-    /// looked at again afterwards.
+    /// Guards against DDL during a logical copy: a statement after the snapshot's position that is already in the copy could not be applied
+    /// again. A slave stops its SQL thread, and a master compares its schema fingerprint afterwards.
     private func holdDefinitions(_ done: @escaping @LoopActor () -> Void) {
         if replica != nil {
             return context.control.query("STOP SLAVE SQL_THREAD") { [weak self] result in
-                if case .failure(let error) = result { self?.fail("the giving slave's database can't rest: \(error)") } else { done() }
+                if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
             }
         }
         DefinitionsMark.find(context.control) { [weak self] result in
@@ -93,7 +93,7 @@ extension StreamHash: StreamDigest {}
             case .success(let mark):
                 self?.definitions = mark
                 done()
-            case .failure(let error): self?.fail("the giving node's definitions can't be read: \(error)")
+            case .failure(let error): self?.fail("the donor's schema can't be read: \(error)")
             }
         }
     }
@@ -116,7 +116,7 @@ extension StreamHash: StreamDigest {}
         guard !isOver else { return }
         switch event {
         case .piece(let piece):
-            // Before the write: the channel may drain from within it.
+            // Decrement before the write, which may re-enter through `drained()`.
             asked -= 1
             bytes += UInt64(piece.count)
             send(.snapshotData(piece))
@@ -128,8 +128,8 @@ extension StreamHash: StreamDigest {}
                 guard let self, !self.isOver else { return }
                 switch result {
                 case .success(definitions): self.finish(summary)
-                case .success: self.fail("a definition changed while the giving master's database was copied")
-                case .failure(let error): self.fail("the giving node's definitions can't be read: \(error)")
+                case .success: self.fail("the schema changed while the master's database was being copied")
+                case .failure(let error): self.fail("the donor's schema can't be read: \(error)")
                 }
             }
         case .failed(let problem): fail("\(problem)")
@@ -151,22 +151,22 @@ extension StreamHash: StreamDigest {}
         }
     }
 
-    /// The joiner has read some.
+    /// Called when the channel has room again.
     package func drained() { ask() }
 
-    /// Called from time to time: a joiner that takes nothing is given up. The end of a copy is made with the database's commits held, and waits for
-    /// whoever takes the stream.
+    /// Aborts the transfer if the joiner has stalled. Call periodically. The last phase of a copy blocks the database's commits while it
+    /// waits for the joiner.
     package func tick() {
         guard source != nil else { return }
         if let replica, replica.journalBytes > context.settings.replication.journalBytesMax {
-            return fail("the giving node's journal is full, and must be applied first")
+            return fail("the donor's journal is full, and must be applied first")
         }
-        // The program may have nothing to say for long; the joiner must not think that nobody is here.
+        // The backup tool may produce no output for a long time, so send a keepalive.
         isQueued(behind: 0)
         let now = EventLoop.nowMs()
         if taken != channel.sentTotal || !channel.isFull { (taken, takenMs) = (channel.sentTotal, now) }
         guard now - takenMs > context.settings.replication.peerTimeoutMs else { return }
-        fail("the joiner took nothing of it for \(now - takenMs) ms")
+        fail("the joiner read nothing for \(now - takenMs) ms")
     }
 
     private func send(_ frame: Frame) { channel.write { frame.encode(into: &$0) } }
@@ -176,12 +176,12 @@ extension StreamHash: StreamDigest {}
         context.measures.snapshotsFailed += 1
         context.log.error("a snapshot could not be given", ["to": joiner, "why": why])
         close()
-        refuse(LinkRefusal(.snapshotFailed, String(why.prefix(Self.wordsMax))))
+        refuse(LinkRefusal(.snapshotFailed, String(why.prefix(Self.messageLengthMax))))
     }
 
     package func refuse(_ refusal: LinkRefusal) { over(.failure(refusal)) }
 
-    /// Ends the copy, if one is under way.
+    /// Cancels the copy if one is in progress.
     package func close() {
         guard !isOver else { return }
         isOver = true

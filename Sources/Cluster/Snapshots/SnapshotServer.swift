@@ -5,62 +5,62 @@ import NodeConfig
 package import NodeCore
 package import Replication
 
-/// Where a node gives others snapshots of its database: one at a time, the others wait in order of coming.
+/// Serves snapshots of this node's database to other nodes, one at a time and in arrival order.
 @LoopActor package final class SnapshotServer {
     private let context: NodeContext
     package private(set) unowned var host: any SnapshotDonor
     private var queue = SnapshotQueue<ObjectIdentifier>()
-    private var givings: [ObjectIdentifier: SnapshotSender] = [:]
+    private var senders: [ObjectIdentifier: SnapshotSender] = [:]
 
     package init(_ context: NodeContext, for host: any SnapshotDonor) {
         self.context = context
         self.host = host
     }
 
-    /// Why there is none of this kind to be had here now; nil: there is.
+    /// Returns the reason a snapshot of this kind is unavailable now, or nil if it is available.
     package func refusal(_ kind: SnapshotKind) -> LinkRefusal? {
         guard kind == .logical || context.settings.database.mode == .private else {
             return LinkRefusal(.noSnapshot, "its database is external, so its node can't copy its files")
         }
-        return host.snapshotRefusal.map { LinkRefusal(.snapshotFailed, "node \(context.id) gives none now: \($0)") }
+        return host.snapshotRefusal.map { LinkRefusal(.snapshotFailed, "node \(context.id) can't donate a snapshot now: \($0)") }
     }
 
-    /// What was asked for, or why there is none.
+    /// Starts, queues or refuses a snapshot request.
     package func give(_ giving: SnapshotSender) {
         if let refusal = refusal(giving.kind) { return giving.refuse(refusal) }
         queue.joined(ObjectIdentifier(giving))
-        givings[ObjectIdentifier(giving)] = giving
-        if queue.current == ObjectIdentifier(giving) { giving.begin() } else { tellQueue() }
+        senders[ObjectIdentifier(giving)] = giving
+        if queue.current == ObjectIdentifier(giving) { giving.begin() } else { reportQueuePositions() }
     }
 
-    /// It has its snapshot, or does not want it any more.
+    /// Removes a sender that has finished or was cancelled, and starts the next.
     package func left(_ giving: SnapshotSender) {
         let wasServed = queue.current == ObjectIdentifier(giving)
         guard queue.left(ObjectIdentifier(giving)) else { return }
-        givings[ObjectIdentifier(giving)] = nil
-        if wasServed { queue.current.flatMap { givings[$0] }?.begin() }
-        tellQueue()
+        senders[ObjectIdentifier(giving)] = nil
+        if wasServed { queue.current.flatMap { senders[$0] }?.begin() }
+        reportQueuePositions()
     }
 
-    private func tellQueue() {
-        for waiting in queue.waiting { givings[waiting]?.isQueued(behind: queue.ahead(of: waiting) ?? 0) }
+    private func reportQueuePositions() {
+        for waiting in queue.waiting { senders[waiting]?.isQueued(behind: queue.ahead(of: waiting) ?? 0) }
     }
 
-    /// Called from time to time.
+    /// Checks the current transfer and reports queue positions. Call periodically.
     package func tick() {
-        queue.current.flatMap { givings[$0] }?.tick()
-        tellQueue()
+        queue.current.flatMap { senders[$0] }?.tick()
+        reportQueuePositions()
     }
 
-    /// How far the one is that it gives now.
-    package var progress: String? { queue.current.flatMap { givings[$0]?.progress } }
+    /// The progress of the current transfer.
+    package var progress: String? { queue.current.flatMap { senders[$0]?.progress } }
     package var statusRows: [[String?]] { [["snapshot.serving", progress ?? "none"], ["snapshot.waiting", "\(queue.waiting.count)"]] }
 
-    /// Breaks all of them off; why.
+    /// Aborts all transfers with the given reason.
     package func close(_ why: String) {
-        let all = Array(givings.values)
-        // None of them is to begin because another one ended.
-        givings = [:]
+        let all = Array(senders.values)
+        // Clear the queue first, so that failing one sender does not start the next.
+        senders = [:]
         queue = SnapshotQueue()
         for giving in all { giving.fail(why) }
     }
