@@ -3,22 +3,22 @@ package import ClusterModel
 import Consensus
 import Replication
 
-/// The transactions in the binlog files of a database that is down, from one position on.
+/// Reads the transactions in a stopped database's binlog files, from a given position.
 ///
-/// Not safe for more than one thread: it is handed from the loop to the reading queue and back with each read.
+/// Not thread-safe: ownership passes from the loop to the read queue and back with each read.
 package final class BinlogFileCursor: @unchecked Sendable {
     private static let chunkBytes = 512 << 10
 
     private let directory: String
     private let end: Position
-    /// Nil: not looked for yet.
+    /// The remaining files, or nil before the first read.
     private var paths: ArraySlice<String>?
     private var reader: BinlogFileReader?
     private var groups = GroupTracker()
     private var isSkipping = false
-    /// The last whole transaction that was read.
+    /// The last complete transaction read.
     private var last: Position
-    /// What was read and not yet handed on.
+    /// The bytes read but not yet returned.
     private var rest: ArraySlice<UInt8> = []
 
     package init(_ directory: String, after position: Position, upTo end: Position) {
@@ -27,14 +27,14 @@ package final class BinlogFileCursor: @unchecked Sendable {
         last = position
     }
 
-    /// The files from the last one on that begins at or before the position.
+    /// Returns the files starting with the last one that begins at or before the position.
     private func found() throws(JournalProblem) -> ArraySlice<String> {
         let all = try BinlogFiles(directory).paths
         for index in all.indices.reversed() where try BinlogFiles.historyBefore(all[index]).end <= last { return all[index...] }
         throw .notInBinlog(directory: directory, last)
     }
 
-    /// Whole transactions, some hundred kilobytes, or the next piece of those that are larger. Throws where the files end before they should.
+    /// Returns a chunk of complete transactions, or the next piece of a larger one. Throws if the files end too early.
     package func read() throws(JournalProblem) -> LogPiece {
         let isMore = !rest.isEmpty
         if !isMore { rest = try readTransactions()[...] }

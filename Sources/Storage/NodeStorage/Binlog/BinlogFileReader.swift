@@ -4,7 +4,7 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// Reads a file of the journal or of a database's binlog event by event. It holds a chunk of it, or one event that is larger.
+/// Reads a journal or binlog file event by event. It buffers one chunk, or one event if that is larger.
 package struct BinlogFileReader: ~Copyable {
     private static let chunkBytes = 1 << 20
     private static let magic: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
@@ -12,13 +12,13 @@ package struct BinlogFileReader: ~Copyable {
     package struct Event {
         fileprivate let path: String
         let header: EventHeader
-        /// Where it begins in the file.
+        /// The event's offset in the file.
         package let offset: Int
         package let bytes: ArraySlice<UInt8>
 
         package var end: Int { offset + bytes.count }
 
-        /// Reads something out of the whole event.
+        /// Parses the complete event with `body`, reporting a failure as file damage.
         func read<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(JournalProblem) -> Value {
             do throws(BinlogError) {
                 return try bytes.withUnsafeBytes { event in Result { () throws(BinlogError) in try body(event) } }.get()
@@ -28,7 +28,7 @@ package struct BinlogFileReader: ~Copyable {
         }
 
         func checkChecksum() throws(JournalProblem) {
-            // A format description's leaves a flag out; whoever reads it looks.
+            // A format description's checksum excludes one flag, so its parser verifies it instead.
             guard header.type == .formatDescription || bytes.withUnsafeBytes({ verifyChecksum(event: $0, Digests.crc32) }) else {
                 throw damaged(.badChecksum)
             }
@@ -49,15 +49,15 @@ package struct BinlogFileReader: ~Copyable {
 
     package let path: String
     private let descriptor: Int32
-    /// Up to there it is read.
+    /// The file offset at which reading stops.
     private let end: Int
-    /// Where the next event begins in the file.
+    /// The file offset of the next event.
     private var offset: Int
     private var buffer: [UInt8] = []
-    /// Where it begins in the buffer.
+    /// The buffer offset of the next event.
     private var at = 0
 
-    /// From the event at `offset`, its first by default, to the one that ends at `end`, else to the end of the file.
+    /// Reads from the event at `offset` (by default the first) to the event that ends at `end` (by default the end of the file).
     init(_ path: String, from offset: Int = Self.magic.count, upTo end: Int? = nil) throws(JournalProblem) {
         self.path = path
         self.offset = offset
@@ -72,8 +72,8 @@ package struct BinlogFileReader: ~Copyable {
 
     deinit { if descriptor >= 0 { close(descriptor) } }
 
-    /// The next event, nil at the end of the file. Its checksum is the caller's to look at. Throws `damaged` where the bytes are no event, or the file
-    /// ends within one.
+    /// Returns the next event, or nil at the end of the file. The caller verifies the checksum. Throws `damaged` if the bytes are not an
+    /// event or the file ends inside one.
     package mutating func next() throws(JournalProblem) -> Event? {
         guard offset < end else { return nil }
         if buffer.count - at < EventHeader.byteCount { try fill(Self.chunkBytes) }
@@ -88,7 +88,7 @@ package struct BinlogFileReader: ~Copyable {
         return event
     }
 
-    /// Where a sound event begins at or behind `start`, whatever is before it; nil: there is none.
+    /// Returns the offset of the first valid event at or after `start`, ignoring any bytes before it, or nil if there is none.
     static func soundEvent(in path: String, from start: Int) throws(JournalProblem) -> Int? {
         let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
@@ -110,7 +110,7 @@ package struct BinlogFileReader: ~Copyable {
         at = 0
     }
 
-    /// Fewer bytes than `count` where the file ends.
+    /// Returns fewer than `count` bytes at the end of the file.
     private func read(_ count: Int, from offset: Int) throws(JournalProblem) -> [UInt8] {
         try DiskFile.read(descriptor, path, from: offset, count: count)
     }

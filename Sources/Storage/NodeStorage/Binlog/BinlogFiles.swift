@@ -5,12 +5,12 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// The binlog of a database that is down.
+/// The binlog files of a stopped database.
 package struct BinlogFiles {
     package let directory: String
     /// Oldest first.
     package let paths: [String]
-    /// The machine went down since they were written: what had not come to the disk may be missing before what had.
+    /// Whether the machine went down after the files were written. Unsynced blocks may then be missing before blocks that reached the disk.
     private let mayHaveHoles: Bool
 
     package init(_ directory: String, mayHaveHoles: Bool = false) throws(JournalProblem) {
@@ -25,7 +25,7 @@ package struct BinlogFiles {
         guard !paths.isEmpty else { throw .noBinlog(directory: directory) }
     }
 
-    /// The files from the one on that recovery begins at. Of what is in earlier ones all is in the tables for good.
+    /// Returns the files from the crash recovery checkpoint on. All transactions in earlier files are durable in the tables.
     func sinceCheckpoint() throws(JournalProblem) -> ArraySlice<String> {
         for path in paths.reversed() {
             guard let named = try lastCheckpoint(in: path, isNewest: path == paths.last) else { continue }
@@ -35,7 +35,7 @@ package struct BinlogFiles {
         return paths[...]
     }
 
-    /// Puts on disk what the database wrote last; it synced each file before it began the next.
+    /// Fsyncs the newest file. The database synced each earlier file before starting the next.
     package func syncNewest() throws(JournalProblem) {
         let path = paths[paths.count - 1]
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
@@ -43,7 +43,7 @@ package struct BinlogFiles {
         guard descriptor >= 0, fsync(descriptor) == 0 else { throw .system(path, SystemError("fsync")) }
     }
 
-    /// How the database writes now.
+    /// Returns the format description of the newest file.
     package func newestFormat() throws(JournalProblem) -> FormatDescription {
         var reader = try BinlogFileReader(paths[paths.count - 1])
         guard let event = try reader.next() else { throw .noStateAtHead(file: reader.path) }
@@ -59,7 +59,7 @@ package struct BinlogFiles {
         return found
     }
 
-    /// What came before a file, as far as masters of a cluster wrote it.
+    /// Returns the history that precedes a file, counting only transactions written by cluster masters.
     static func historyBefore(_ path: String) throws(JournalProblem) -> LogHistory {
         var reader = try BinlogFileReader(path)
         while let event = try reader.next(), event.header.type != .gtid {
@@ -71,7 +71,7 @@ package struct BinlogFiles {
         throw .noStateAtHead(file: path)
     }
 
-    /// Reads a file through. The newest one, and one whose writer died, may be torn: there it ends.
+    /// Calls `body` for each event in a file. A torn tail is treated as the end of the newest file, or of a file whose writer crashed.
     func forEachEvent(
         of path: String, isNewest: Bool, _ body: (BinlogFileReader.Event) throws(JournalProblem) -> Void
     ) throws(JournalProblem) {
@@ -86,14 +86,14 @@ package struct BinlogFiles {
             }
         } catch {
             guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.isTear else { throw error }
-            // Behind a torn end there is nothing sound.
+            // No valid event follows a torn tail, so finding one means corruption.
             if !mayHaveHoles, try BinlogFileReader.soundEvent(in: path, from: Int(fault.offset)) != nil { throw error }
         }
     }
 }
 
 extension BinlogError {
-    /// What a file's end looks like that never came to the disk as a whole.
+    /// Whether this error is typical of a file whose end was only partly written to disk.
     fileprivate var isTear: Bool {
         switch self {
         case .truncated, .tooLarge, .badChecksum, .badMagic, .malformed: true

@@ -2,17 +2,17 @@ import BinlogFormat
 package import ClusterModel
 import Consensus
 
-/// Makes a journal of what a former master's database has logged since the place where its recovery begins.
+/// Builds a journal from a former master's binlog, starting at its crash recovery checkpoint.
 ///
-/// The database is down, however it went. What it had committed is in its tables; of what comes behind, recovery will keep or roll back the one or the
-/// other. The journal holds all of it, so that it can be cut and applied as any slave's. After a crash in the midst it is all done again.
+/// The database is down, cleanly or not. Its committed transactions are in its tables, and recovery will commit or roll back each later
+/// one. The journal holds them all, so it can be truncated and applied like any slave's. An interrupted import is repeated from the start.
 package struct BinlogImport {
     package struct Outcome: Equatable, Sendable {
-        /// What comes before the first transaction.
+        /// The position before the first transaction.
         package let start: Position
         package let end: Position
         package let transactions: Int
-        /// Of their events.
+        /// The total size of the transactions' events.
         package let bytes: Int
     }
 
@@ -23,14 +23,14 @@ package struct BinlogImport {
     private var transactions = 0
     private var bytes = 0
     private var groups = GroupTracker()
-    /// What is not written yet: all of one writer, but for the transaction under way.
+    /// The bytes not yet written. All belong to one writer, except for the open transaction.
     private var gathered: [UInt8] = []
     private var wholeBytes = 0
     private var through: GTID?
-    /// Of the transaction under way, so many are counted.
+    /// The bytes of the open transaction seen so far.
     private var openBytes = 0
 
-    /// - Parameter mayHaveHoles: the machine went down since the binlog was written.
+    /// - Parameter mayHaveHoles: whether the machine went down after the binlog was written.
     package static func run(from directory: String, into files: JournalFiles, mayHaveHoles: Bool = false) throws(JournalProblem) -> Outcome {
         let binlog = try BinlogFiles(directory, mayHaveHoles: mayHaveHoles)
         let paths = try binlog.sinceCheckpoint()
@@ -52,7 +52,7 @@ package struct BinlogImport {
         var copy = self
         defer { self = copy }
         try binlog.forEachEvent(of: path, isNewest: isNewest) { event throws(JournalProblem) in try copy.add(event, of: path) }
-        // Its writer died within a transaction.
+        // The server may have crashed in the middle of a transaction.
         try copy.dropOpenGroup()
         try copy.flush()
     }
@@ -82,7 +82,7 @@ package struct BinlogImport {
         }
     }
 
-    /// A transaction that broke off is dropped, and what came instead of its end taken.
+    /// Tracks the event. If it interrupts a transaction, drops that transaction and tracks the event again.
     private mutating func step(_ event: BinlogFileReader.Event) throws(JournalProblem) -> EventStep {
         do throws(JournalProblem) {
             return try event.step(&groups)
@@ -93,7 +93,7 @@ package struct BinlogImport {
         }
     }
 
-    /// In pieces: one event may be larger than what should be held twice.
+    /// Buffers the event in pieces, because it may be too large to hold in memory twice.
     private mutating func gather(_ event: ArraySlice<UInt8>) throws(JournalProblem) {
         openBytes += event.count
         var rest = event

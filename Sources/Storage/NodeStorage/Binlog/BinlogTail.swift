@@ -7,12 +7,12 @@ import Glibc
 import Replication
 package import SystemIO
 
-/// The end of the file that the node's own database writes its binlog to: transactions that are written and not yet synced.
+/// Tails the local database's binlog file for transactions that are written but not yet synced.
 ///
-/// The database sends a transaction only once it has synced it. Read here, it comes to the slaves meanwhile, and the disks of all sync it at the same
-/// time. What is read here is in no way durable, nor does it count as this node's before the database sends it.
+/// The database sends a transaction only after syncing it. Reading it here ships it to the slaves earlier, so all nodes fsync in parallel.
+/// A transaction read here is not durable, and does not count as this node's copy until the database sends it.
 @LoopActor package final class BinlogTail: Watcher {
-    /// So far it reads ahead of what the database has sent; what is larger comes from there.
+    /// The read-ahead limit beyond what the database has sent. Larger transactions come from the database.
     private static let aheadBytesMax = 256 << 10
 
     private let loop: EventLoop
@@ -24,15 +24,15 @@ package import SystemIO
     private var file: [UInt8] = []
     private var descriptor: Int32 = -1
     private var fileWatch: Int32 = -1
-    /// Where the next transaction begins.
+    /// The file offset of the next transaction.
     private var offset: UInt64 = 0
-    /// The database has sent all up to there.
+    /// The file offset up to which the database has sent events.
     private var sent: UInt64 = 0
     private var buffer: [UInt8] = []
-    /// The next transaction does not fit before `sent` moves.
+    /// Whether the next transaction exceeds the read-ahead limit until `sent` advances.
     private var isFull = false
 
-    /// `grew` is called when there may be more.
+    /// `grew` is called when the file may have grown.
     package init(_ loop: EventLoop, directory: String, grew: @escaping @LoopActor () -> Void) throws(SystemError) {
         self.loop = loop
         self.directory = directory
@@ -45,7 +45,8 @@ package import SystemIO
         }
     }
 
-    /// The database has sent all up to `place`. `isAll`: nothing behind that was read here, so it goes on from there.
+    /// Records that the database has sent everything up to `place`. If `isAll`, nothing later was read here, so reading continues from
+    /// there.
     package func sent(upTo place: BinlogPlace, isAll: Bool) {
         if place.file == file, sent < place.offset { (sent, isFull) = (place.offset, false) }
         guard isAll, !isClosed else { return }
@@ -53,7 +54,7 @@ package import SystemIO
         (offset, sent, isFull) = (place.offset, place.offset, false)
     }
 
-    /// Reads nothing more before it is told where to go on.
+    /// Closes the file. Nothing more is read until `sent(upTo:isAll:)` sets a new position.
     package func leave() {
         if fileWatch >= 0 { inotify_rm_watch(notify, fileWatch) }
         if descriptor >= 0 { Glibc.close(descriptor) }
@@ -69,7 +70,7 @@ package import SystemIO
         fileWatch = inotify_add_watch(notify, path, UInt32(IN_MODIFY))
     }
 
-    /// The transactions that came to be whole since the last call, each as its events; none where something is to be waited for.
+    /// Passes the events of each transaction completed since the last call to `take`. Never blocks on the disk.
     package func read(_ take: (GTID, UnsafeRawBufferPointer) -> Void) {
         let end = sent + UInt64(Self.aheadBytesMax)
         guard descriptor >= 0, !isClosed, !isFull, offset < end else { return }
@@ -85,7 +86,7 @@ package import SystemIO
                 offset += UInt64(whole.end)
                 isFull = whole.end == 0 && count == room
             } catch {
-                // Encrypted, or of a kind that only the database reads: it is the same to the file's end.
+                // The file is encrypted or in a format that only the database reads. That holds to its end, so skip the rest of it.
                 let file = file
                 leave()
                 self.file = file
@@ -94,7 +95,7 @@ package import SystemIO
     }
 
     package func became(_ ready: Readiness) {
-        // What it says is known: there is one file.
+        // Discard the inotify events, because only one file is watched.
         withUnsafeTemporaryAllocation(byteCount: 4096, alignment: 16) { _ = Glibc.read(notify, $0.baseAddress, $0.count) }
         if !isClosed { grew() }
     }

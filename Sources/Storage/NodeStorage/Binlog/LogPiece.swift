@@ -1,9 +1,9 @@
 package import ClusterModel
 
-/// What was read of a log: the events' bytes, less than a frame may hold, and the last whole transaction up to their end, where the reader knows it.
+/// The result of one log read: event bytes that fit in a frame, and the last transaction they complete, if the reader knows it.
 package struct LogPiece: Sendable {
     package let events: [UInt8]
-    /// It begins within an event.
+    /// Whether the piece starts in the middle of an event.
     package let isMore: Bool
     package let last: Position?
 

@@ -2,12 +2,12 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// The binlog of a database that is about to be replaced, kept for a look: it may hold what only this node had.
+/// Preserves the binlog of a database that is about to be replaced. It may hold transactions that only this node had.
 package enum SavedBinlog {
-    /// Each may hold a whole binlog.
+    /// The number of saved binlogs is small because each may be a complete binlog.
     private static let keptMax = 3
 
-    /// Links the binlog's files into a folder `name` of `directory`; the folder's path. The database is down.
+    /// Hard-links the binlog files into the subdirectory `name` of `directory` and returns its path. The database must be down.
     package static func keep(of database: String, in directory: String, as name: String) throws(JournalProblem) -> String {
         let folder = "\(directory)/\(name)"
         for path in [directory, folder] where mkdir(path, 0o700) != 0 && errno != EEXIST { throw .system(path, SystemError("mkdir")) }

@@ -1,6 +1,6 @@
-/// Which start of the machine this is.
+/// Identifies the current boot of the machine.
 package enum MachineStart {
-    /// Another after each boot of the machine; nil where the system does not tell.
+    /// The kernel's boot ID, or nil if it is unavailable.
     package static var id: String? {
         guard let text = try? TextFile.read("/proc/sys/kernel/random/boot_id") else { return nil }
         return String(text.prefix { $0 != "\n" })

@@ -3,18 +3,18 @@ import EventLoop
 import Glibc
 package import SystemIO
 
-/// Small files of the node's own, read and replaced whole.
+/// The node's small state files, which are read and replaced as a whole.
 package enum TextFile {
     package static let bytesMax = 1 << 20
 
-    /// What the file is for its reader.
+    /// A file's text, and whether a checksum verified it.
     package enum Content: Equatable {
         case checked(String)
-        /// Of a version that wrote no checksums: its reader must look closely.
+        /// Written by a version without checksums, so the caller must validate it.
         case unchecked(String)
     }
 
-    /// Why a file that is to be whole can't be used.
+    /// The reason a checksummed file cannot be used.
     package enum Problem: Error, CustomStringConvertible {
         case system(SystemError)
         case damaged(CheckedText.Damage)
@@ -27,10 +27,10 @@ package enum TextFile {
         }
     }
 
-    /// Nil when there is no such file. One beyond `bytesMax` is an error, not cut.
+    /// Returns nil if the file does not exist. A file larger than `bytesMax` is an error and is not truncated.
     package static func read(_ path: String) throws(SystemError) -> String? { try readBytes(path).map { String(decoding: $0, as: UTF8.self) } }
 
-    /// What `replaceChecked` wrote, or an earlier version; nil when there is no such file.
+    /// Reads a file written by `replaceChecked` or by an earlier version. Returns nil if the file does not exist.
     package static func readChecked(_ path: String) throws(Problem) -> Content? {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try readBytes(path) } catch { throw .system(error) }
@@ -45,10 +45,10 @@ package enum TextFile {
 
     private static func readBytes(_ path: String) throws(SystemError) -> [UInt8]? { try FileIO.readAll(path, bytesMax: bytesMax) }
 
-    /// As `replace`, with a line before it that tells length and checksum.
+    /// Like `replace`, but prepends a line with the length and checksum.
     package static func replaceChecked(_ path: String, with text: String) throws(SystemError) { try replace(path, with: CheckedText.checked(text)) }
 
-    /// A crash leaves the old content or the new one, never a mix.
+    /// Replaces the file atomically and durably. A crash leaves the old content or the new, never a mix.
     package static func replace(_ path: String, with text: String) throws(SystemError) {
         let new = path + ".new"
         let descriptor = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)

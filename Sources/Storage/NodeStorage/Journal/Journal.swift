@@ -5,16 +5,16 @@ import Dispatch
 package import EventLoop
 package import Replication
 
-/// A slave's durable copy of the master's events: the loop's side of it. A queue of its own does the waiting for the disk, but for short waits on a
-/// disk that is known to be fast: see `SyncPace`.
+/// The event loop's interface to a slave's durable copy of the master's events. Disk I/O runs on a dedicated queue, except for short syncs
+/// on a disk that is known to be fast (see `SyncPace`).
 @LoopActor package final class Journal: TurnEndWork {
     private static let queue = DispatchQueue(label: "ddbnode.journal")
     private static let markQueue = DispatchQueue(label: "ddbnode.journal-mark")
-    /// Commits of the master wait for this journal, so each batch is synced at once.
+    /// Whether the master's commits wait for this journal. If so, each batch is synced immediately.
     package var isAwaited = false
-    /// Nobody waits for an asynchronous slave's acknowledgements, so one sync covers what came in this time: the disk is often shared.
+    /// The sync interval of an asynchronous slave. No commit waits for it, and the disk is often shared.
     private static let syncEveryMs = 100
-    /// How long the mark of what was acknowledged may be behind on the disk, should the machine go down. No commit waits for that.
+    /// The sync interval of the mark, which bounds how stale it can be after a machine crash. No commit waits for it.
     private static let syncMarkEveryMs = 1000
 
     private let loop: EventLoop
@@ -28,20 +28,20 @@ package import Replication
     private var pending: [JournalCommand] = []
     package private(set) var pendingBytes = 0
     private var isWriting = false
-    /// How many works the queue has, or has done without this being told.
+    /// The number of queued jobs whose completion has not reached the loop yet.
     private var jobs = 0
     var pace = SyncPace()
     private var whenSettled: [@LoopActor () -> Void] = []
 
-    /// More of the journal can be read.
+    /// Called when more of the journal can be read.
     package var grew: (@LoopActor () -> Void)?
-    /// More of it is durable.
+    /// Called when more of the journal is durable.
     package var becameDurable: (@LoopActor () -> Void)?
-    /// A sync took so many nanoseconds.
+    /// Called with the duration of a sync in nanoseconds.
     package var synced: (@LoopActor (UInt64) -> Void)?
-    /// There is room again: something was written, be it only a part of a transaction, or purged.
+    /// Called when a write, even of a partial transaction, or a purge has freed capacity.
     package var drained: (@LoopActor () -> Void)?
-    /// A write failed: what was not durable is gone from the journal and must be sent again.
+    /// Called when a write has failed. Data that was not durable is gone from the journal and must be sent again.
     package var failed: (@LoopActor (JournalProblem) -> Void)?
 
     private init(_ loop: EventLoop, _ directory: String, _ files: JournalFiles) {
@@ -62,23 +62,23 @@ package import Replication
         }
     }
 
-    /// What is written, and so can be read.
+    /// The index of the written, and therefore readable, data.
     package var index: JournalIndex { state.index }
     /// The last transaction that can be read.
     package var written: Position { state.written }
-    /// The last transaction that is durable here: all that may be acknowledged.
+    /// The last durable transaction. Nothing beyond it may be acknowledged.
     package var received: Position { state.durable }
-    /// Who wrote what is written, and what came before it.
+    /// The writers of the journal and of the log that precedes it.
     package var history: LogHistory { state.history }
-    /// Nothing ever was in it, nor was it told where to begin: a node that never had anything.
+    /// Whether the journal has never held data or been given a start position.
     package var isEmptyAndNew: Bool { state.isNew }
 
-    /// What the node once acknowledged to hold. Where that is more than its log has, its disk lost some.
+    /// The highest position that the node has acknowledged. If it is beyond the end of the log, the disk lost data.
     package var promise: JournalMark.Promise { state.promise }
-    /// What was wrong with the files when they were opened.
+    /// The problems found when the files were opened.
     package var findings: [JournalFinding] { state.findings }
 
-    /// Whether nothing waits to be written.
+    /// Whether no writes are pending.
     package var isSettled: Bool { !isWriting && pending.isEmpty }
 
     package func add(_ command: JournalCommand) {
@@ -87,7 +87,7 @@ package import Replication
         writeNext()
     }
 
-    /// Calls `body` once nothing waits to be written any more.
+    /// Calls `body` once no writes are pending.
     package func settled(_ body: @escaping @LoopActor () -> Void) {
         if isSettled { return body() }
         whenSettled.append(body)
@@ -96,22 +96,22 @@ package import Replication
     private func writeNext() {
         guard !isWriting else { return }
         guard !pending.isEmpty else {
-            // One at a time: a body may begin something that the next must wait for.
+            // Run one callback at a time, because it may start work that the next must wait for.
             while isSettled, !whenSettled.isEmpty { whenSettled.removeFirst()() }
             return
         }
         isWriting = true
-        // All that this turn brings is written, and synced, at once.
+        // Write and sync everything from this loop turn as one batch.
         if isAwaited, jobs == 0, pace.isFast { return loop.atTurnEnd(self) }
         let write = takePending()
         onQueue(write) { [self] in wrote($0) }
     }
 
-    /// Where nothing is to be waited for but a short sync of a fast disk, that takes less than to change threads twice.
+    /// Writes the batch synchronously if it needs only a short sync on a fast disk, which is cheaper than two thread switches.
     package func turnEnded() {
         guard isWriting else { return }
         let (commands, write, files) = (pending, takePending(), files)
-        // What the queue got in this turn must not be told after what is found here.
+        // A job queued in this turn would report its older state after this write's, so write synchronously only if there is none.
         guard jobs == 0, Self.queue.sync(execute: { files.isShort(commands) }) else { return onQueue(write) { [self] in wrote($0) } }
         wrote(Self.queue.sync { write(files) })
     }
@@ -120,7 +120,7 @@ package import Replication
         let problem: JournalProblem?
         let state: JournalState
         let bytes: Int
-        /// How long it took to make it durable; nil where nothing was.
+        /// The time taken to make the write durable, or nil if nothing was synced.
         let syncNs: UInt64?
     }
 
@@ -130,14 +130,14 @@ package import Replication
         return { files in
             let start = EventLoop.now()
             var problem = files.write(commands, failures: failures, isAwaited: isAwaited)
-            // A part of a transaction is not synced before the rest is here.
+            // A partial transaction is not synced until it is complete.
             let syncs = isAwaited && problem == nil && files.isBehind
             if syncs { problem = files.makeDurable() }
             return Written(problem: problem, state: files.state, bytes: bytes, syncNs: syncs ? EventLoop.now() - start : nil)
         }
     }
 
-    /// What this node acknowledged beyond `position` is not the cluster's, so it need not have it.
+    /// Retracts acknowledgements beyond `position`, which are not part of the cluster's log.
     package func promise(only position: Position, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         alone { files throws(JournalProblem) in
             try files.promise(only: position)
@@ -146,7 +146,7 @@ package import Replication
         }
     }
 
-    /// How far this node acknowledged is known to nobody.
+    /// Marks the acknowledged position as unknown.
     package func forgetPromise(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         alone { files throws(JournalProblem) in
             try files.forgetPromise()
@@ -155,7 +155,7 @@ package import Replication
         }
     }
 
-    /// Has the queue do it; `done` runs on the loop.
+    /// Runs `body` on the journal's queue and `done` on the loop.
     private func onQueue<Value: Sendable>(_ body: @escaping @Sendable (JournalFiles) -> Value, done: @escaping @LoopActor @Sendable (Value) -> Void) {
         let files = files
         jobs += 1
@@ -169,7 +169,7 @@ package import Replication
 
     private func wrote(_ written: Written) {
         isWriting = false
-        // A sync that failed meanwhile has forgotten what waited.
+        // A sync that failed in the meantime has already reset the count.
         pendingBytes = max(0, pendingBytes - written.bytes)
         if let took = written.syncNs {
             pace.synced(in: took)
@@ -189,7 +189,7 @@ package import Replication
         if new.index != old.index { grew?() }
         guard let problem else { return }
         failures += 1
-        // What came after the lost part makes no sense without it.
+        // The pending commands depend on the lost data.
         pending = []
         pendingBytes = 0
         failed?(problem)
@@ -214,7 +214,7 @@ package import Replication
         isSyncingMark = true
         loop.after(milliseconds: Self.syncMarkEveryMs) { [self] in
             let files = files
-            // What is acknowledged from here on asks for the next.
+            // Later acknowledgements schedule the next sync.
             isSyncingMark = false
             Self.markQueue.async {
                 do throws(JournalProblem) { try files.syncMark() } catch {
@@ -236,7 +236,7 @@ package import Replication
         }
     }
 
-    /// Forgets everything and begins again after `position`; `history` is that of what comes before, without it `position` alone is known.
+    /// Discards the journal and restarts it after `position`. `history` describes the preceding log. Without it only `position` is known.
     package func startOver(
         after position: Position, history: LogHistory? = nil, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void
     ) {
@@ -250,17 +250,17 @@ package import Replication
         }
     }
 
-    /// Cuts off, durably, what comes behind the transaction `position`: one of it, or what it begins after. What goes is saved first as a binlog file
-    /// at `path`, or at one named like it where that is taken; the newest ten `.binlog` files stay in its directory.
+    /// Durably truncates the journal after `position`, which must be one of its transactions or its start. The removed part is first saved
+    /// as a binlog file at `path`, or under a similar name if that exists. The newest ten `.binlog` files in that directory are kept.
     ///
-    /// No link may write to it before it is done, nor go on with what it sent before: a transaction under way is gone.
+    /// No link may write until this completes, or continue its earlier stream: an open transaction is dropped.
     package func cut(to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void)
     {
         alone({ files throws(JournalProblem) in try files.cut(to: position, savingTo: path) }, done: done)
     }
 
-    /// Forgets everything and begins again with the binlog of a former master's database, which is down, from where its recovery begins. To be done again
-    /// after an error or a crash.
+    /// Replaces the journal with the binlog of a former master's stopped database, from its recovery checkpoint on. Repeat the import after
+    /// an error or a crash.
     package func importBinlog(
         from databaseDirectory: String, mayHaveHoles: Bool = false,
         done: @escaping @LoopActor @Sendable (Result<BinlogImport.Outcome, JournalProblem>) -> Void
@@ -268,7 +268,7 @@ package import Replication
         alone({ files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
     }
 
-    /// Looks through all files as at an opening, and makes them sound: `findings` tells. No link may go on with what it sent before.
+    /// Rescans and repairs all files as `open` does, and updates `findings`. No link may continue its earlier stream.
     package func lookThrough(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         alone { files throws(JournalProblem) in
             try files.lookThrough()
@@ -277,7 +277,7 @@ package import Replication
         }
     }
 
-    /// Does something to the files once nothing waits to be written; nothing is written meanwhile.
+    /// Runs `body` with exclusive access to the files, once no writes are pending.
     private func alone<Value: Sendable>(
         _ body: @escaping @Sendable (JournalFiles) throws(JournalProblem) -> Value,
         done: @escaping @LoopActor @Sendable (Result<Value, JournalProblem>) -> Void

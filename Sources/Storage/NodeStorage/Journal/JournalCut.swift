@@ -3,36 +3,36 @@ package import ClusterModel
 import Consensus
 import Replication
 
-/// What was cut off a journal.
+/// A summary of the transactions truncated from a journal.
 package struct JournalCut: Equatable, Sendable {
     package var transactions = 0
-    /// Nil when nothing was past the place.
+    /// Nil if nothing followed the truncation point.
     package var first: GTID?
     package var last: GTID?
-    /// Of the transactions' events.
+    /// The total size of the transactions' events.
     package var bytes = 0
-    /// The file that holds them now; nil when nothing was cut, or nothing to be saved.
+    /// The file that now holds the transactions, or nil if none were truncated or saving was not requested.
     package var savedTo: String?
 }
 
 extension JournalFiles {
-    /// Where a transaction ends.
+    /// The segment and offset at which a transaction ends.
     private struct Place {
         let segment: JournalSegment
         let format: FormatDescription?
         let bytes: Int
     }
 
-    /// Cuts the journal, durably, behind the transaction `position`, which must be one of it or what it begins after. What goes is saved at `path`
-    /// first, as a binlog file, and with it the transaction that was under way, if any, goes unsaved. After an error nothing is changed, but that
-    /// files may be gone that held only what was to be cut.
+    /// Durably truncates the journal after `position`, which must be one of its transactions or its start. The removed transactions are
+    /// first saved as a binlog file at `path`. An open transaction is dropped unsaved. After an error nothing has changed, except that
+    /// files holding only data to be truncated may be gone.
     package func cut(to position: Position, savingTo path: String?) throws(JournalProblem) -> JournalCut {
         try finishWriting()
         guard position != state.written else { return JournalCut() }
         let place = try place(of: position)
         let cut = try save(place, after: position, path)
-        // First of all: a mark of less than there is costs nothing. One beyond what is left would say that this log lost something. Where it did,
-        // nobody knows whether that is part of what is cut.
+        // Lower the mark first: a mark that is too low is harmless, but one beyond the new end would indicate data loss. If data was
+        // already lost, keep the mark, because it is unknown whether the lost part is being truncated.
         if case .upTo(let promised) = state.promise, LogEnd(promised) <= LogEnd(state.written) { try promise(only: position) }
         do throws(JournalProblem) { try cutFiles(place.segment.number, to: position, bytes: place.bytes, place.format) } catch {
             try noteDurable()
@@ -44,7 +44,7 @@ extension JournalFiles {
     private func place(of position: Position) throws(JournalProblem) -> Place {
         let notHeld = JournalProblem.notHeld(position, after: index.first ?? state.written, last: state.written)
         guard let segment = index.segments.last(where: { $0.after <= position }) else { throw notHeld }
-        // The same place with another writer is another transaction.
+        // The same sequence number with a different writer is a different transaction.
         let isAtHead = segment.after == position
         var reader = try BinlogFileReader(Self.path(directory, segment), upTo: segment.bytes)
         var groups = GroupTracker()
@@ -61,7 +61,7 @@ extension JournalFiles {
         return Place(segment: segment, format: format, bytes: segment.bytes)
     }
 
-    /// Saves what comes after `place`, and counts it.
+    /// Saves and counts the transactions after `place`.
     private func save(_ place: Place, after position: Position, _ path: String?) throws(JournalProblem) -> JournalCut {
         var before = history
         before.cut(to: position)

@@ -8,63 +8,64 @@ import Glibc
 package import Replication
 import SystemIO
 
-/// What is to be done to the journal, in order.
+/// A write operation on the journal. Commands run in order.
 package enum JournalCommand: Sendable {
     case format(FormatDescription)
-    /// The transactions that are whole with these bytes are of one writer; `through` is the last of them.
+    /// All transactions that these bytes complete have the same writer. `through` is the last of them.
     case append([UInt8], through: GTID?, wholeBytes: Int)
     case dropOpenGroup
 
     package var bytes: Int { if case .append(let bytes, _, _) = self { bytes.count } else { 64 } }
 }
 
-/// What the loop's side knows of the files.
+/// The event loop's view of the journal's files.
 package struct JournalState: Equatable, Sendable {
-    /// The files as a reader finds them: the whole transactions that were written.
+    /// The files as a reader sees them: the complete transactions written so far.
     package var index: JournalIndex
     package var written: Position
     package var durable: Position
-    /// Who wrote what is written, and what came before it.
+    /// The writers of the journal and of the log that precedes it.
     package var history: LogHistory
-    /// Nothing ever was in it, nor was it told where to begin.
+    /// Whether the journal has never held data or been given a start position.
     package var isNew: Bool
-    /// What the node once acknowledged to hold.
+    /// The highest position that the node has acknowledged.
     package var promise: JournalMark.Promise
-    /// What was wrong with the files when they were looked through last.
+    /// The problems found by the last scan of the files.
     package var findings: [JournalFinding]
 }
 
 /// The journal's files: an append-only copy of the master's events in MariaDB's binlog file format.
 ///
-/// Not safe for more than one thread: one serial queue owns it.
+/// Not thread-safe: one serial queue owns it.
 package final class JournalFiles: @unchecked Sendable {
-    /// So many of the newest writers a file's head names: the scanner holds no larger one.
+    /// The number of most recent writers listed in a file header. The scanner cannot hold a larger header.
     static let headWritersMax = 2000
     private static let aheadBytes = 1 << 20
-    /// What a sync may have to write, to be a short one.
+    /// The most bytes that a sync may write and still count as short.
     private static let shortBytesMax = 256 << 10
-    /// After so much of a large transaction the disk begins to write, so that the sync at its end has less to wait for.
+    /// Writeback starts after this many bytes of a large transaction, so that the final sync is shorter.
     private static let earlyBytes = 8 << 20
 
     package let directory: String
     package private(set) var findings: [JournalFinding]
     private let mark: JournalMark
     private let segmentBytes: Int
-    /// The files as they are durable.
+    /// The index of the durable data.
     package private(set) var index: JournalIndex
     private var descriptor: Int32 = -1
     private var format: FormatDescription?
-    /// Bytes in the newest file, and how many of them come up to the end of its last whole transaction.
+    /// The size of the newest file, and the offset at which its last complete transaction ends.
     private var size = 0
     private var wholeSize = 0
-    /// The newest file reaches so far, with zeros behind `size`: a sync that need not make a file longer takes about half the time.
+    /// The preallocated length of the newest file, zero-filled after `size`. A sync that does not extend the file takes about half the
+    /// time.
     private var reach = 0
     private var last: Position
     private var durableSize = 0
-    /// So far the disk was told to write what is not whole yet.
+    /// The offset up to which early writeback of an incomplete transaction was started.
     private var earlySize = 0
     private var durableLast: Position
-    /// Ends at `last`.
+    /// The writer history, which ends at `last`.
     package private(set) var history: LogHistory
     private var isNew: Bool
     package private(set) var failures = 0
@@ -89,7 +90,7 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Opening
 
-    /// Opens the journal that is there, and makes it sound: `findings` says what was wrong. `isMarked`: there was one with a mark beside it before.
+    /// Opens and repairs the journal. `findings` lists the problems found. `isMarked` is true if a mark file must already exist.
     package static func open(directory: String, segmentBytes: Int, isMarked: Bool = false) throws(JournalProblem) -> (JournalFiles, JournalIndex) {
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
         var opening = JournalOpening(directory, try JournalMark(directory + ".mark", isExpected: isMarked))
@@ -105,7 +106,7 @@ package final class JournalFiles: @unchecked Sendable {
         return (files, files.index)
     }
 
-    /// As at an opening, with the same mark.
+    /// Rescans and repairs the files as `open` does, keeping the same mark.
     package func lookThrough() throws(JournalProblem) {
         try finishWriting()
         var opening = JournalOpening(directory, mark)
@@ -118,7 +119,7 @@ package final class JournalFiles: @unchecked Sendable {
             try reopen(newest, opening.format)
             try syncNewest()
         } else {
-            // The database tells where it begins.
+            // The database's position determines where the journal restarts.
             (format, isNew) = (nil, true)
             (size, wholeSize, durableSize) = (0, 0, 0)
         }
@@ -130,7 +131,7 @@ package final class JournalFiles: @unchecked Sendable {
     private func beginMark(_ opening: JournalOpening) throws(JournalProblem) {
         switch mark.found {
         case .sound: try mark.note(last)
-        // What an earlier version acknowledged is what is here, unless some of it is lost.
+        // An earlier version kept no mark. It acknowledged what is in the journal, unless some of that is lost.
         case .none: try mark.begin(opening.hasDamage ? .unknown : .upTo(last))
         case .missing, .damaged: try mark.begin(.unknown)
         }
@@ -138,7 +139,7 @@ package final class JournalFiles: @unchecked Sendable {
 
     package static func path(_ directory: String, _ segment: JournalSegment) -> String { directory + "/" + segment.fileName }
 
-    /// Opens the newest file to be written on; what is past its end goes.
+    /// Opens the newest file for appending and truncates anything past the segment's end.
     private func reopen(_ segment: JournalSegment, _ format: FormatDescription?) throws(JournalProblem) {
         if descriptor >= 0 { close(descriptor) }
         let path = Self.path(directory, segment)
@@ -154,8 +155,8 @@ package final class JournalFiles: @unchecked Sendable {
         reach = bytes
     }
 
-    /// Zeros ahead of what is written. Where there is no room for them, what is written will tell.
-    private func reachAhead(of bytes: Int) {
+    /// Preallocates zeros ahead of the write position. A failure is ignored, because the real write reports a full disk.
+    private func preallocate(for bytes: Int) {
         guard bytes <= Self.aheadBytes / 4, size + bytes > reach else { return }
         let start = max(size, reach)
         let zeros = [UInt8](repeating: 0, count: Self.aheadBytes)
@@ -174,26 +175,26 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Writing
 
-    /// Does the commands. After an error the journal ends where it was durable before. `failures`: how many the caller has heard of; commands given
-    /// before it heard of the last one follow on what is lost, and are left out.
+    /// Runs the commands. After an error the journal is rolled back to its durable end. `failures` is the number of failures that the
+    /// caller has seen. Commands issued before it saw the latest one depend on lost data and are skipped.
     ///
-    /// `isAwaited`: each will be synced at once.
+    /// `isAwaited` is true if each write will be synced immediately.
     package func write(_ commands: [JournalCommand], failures known: Int = 0, isAwaited: Bool = false) -> JournalProblem? {
         guard known == failures else { return nil }
         return orRollBack { () throws(JournalProblem) in for command in commands { try perform(command, isAwaited: isAwaited) } }
     }
 
-    /// Whether there is something whole to be synced.
+    /// Whether a complete transaction is waiting to be synced.
     var isBehind: Bool { descriptor >= 0 && durableSize < wholeSize }
 
-    /// Whether these go into the newest file, and the sync behind them has little to write.
+    /// Whether these commands fit in the newest file and leave little for the following sync to write.
     package func isShort(_ commands: [JournalCommand]) -> Bool {
         let isSameFormat = commands.allSatisfy { if case .format(let new) = $0 { new.served == format?.served } else { true } }
         let end = commands.reduce(size) { $0 + $1.bytes }
         return descriptor >= 0 && isSameFormat && end < segmentBytes && end - durableSize <= Self.shortBytesMax
     }
 
-    /// Makes the whole transactions durable. After an error the journal ends where it was durable before.
+    /// Makes the complete transactions durable. After an error the journal is rolled back to its durable end.
     func makeDurable() -> JournalProblem? {
         orRollBack { () throws(JournalProblem) in try sync() }
     }
@@ -216,8 +217,8 @@ package final class JournalFiles: @unchecked Sendable {
             try beginSegment(new)
         case .append(let bytes, let through, let wholeBytes):
             if size == wholeSize, size >= segmentBytes, let format { try beginSegment(format) }
-            // Not for the pieces of a large transaction: it is synced only once it is whole.
-            if isAwaited, through != nil { reachAhead(of: bytes.count) }
+            // Do not preallocate for the pieces of a large transaction, which is synced only when it is complete.
+            if isAwaited, through != nil { preallocate(for: bytes.count) }
             try DiskFile.write(bytes, to: descriptor, at: size, currentPath)
             size += bytes.count
             reach = max(reach, size)
@@ -232,7 +233,7 @@ package final class JournalFiles: @unchecked Sendable {
             }
         case .dropOpenGroup:
             guard descriptor >= 0, size > wholeSize else { return }
-            // What is left of it must never be read behind something shorter.
+            // Truncate, so that leftover bytes are never read after a shorter transaction overwrites their start.
             try shorten(to: wholeSize, currentPath)
             size = wholeSize
         }
@@ -240,7 +241,7 @@ package final class JournalFiles: @unchecked Sendable {
 
     private var currentPath: String { index.segments.last.map { Self.path(directory, $0) } ?? directory }
 
-    /// The new file's head is on disk before anything knows of the file.
+    /// Starts a new file. Its header is durable before the index refers to it.
     private func beginSegment(_ format: FormatDescription) throws(JournalProblem) {
         try sync()
         if descriptor >= 0, reach > wholeSize {
@@ -286,7 +287,7 @@ package final class JournalFiles: @unchecked Sendable {
     private func rollBack() {
         guard descriptor >= 0 else { return }
         if ftruncate(descriptor, durableSize) != 0 {
-            // What is left behind the end could be taken for transactions later: nothing more is written before the file was read again.
+            // The leftover bytes could later be mistaken for transactions, so write nothing more to this file until it has been rescanned.
             close(descriptor)
             descriptor = -1
         }
@@ -305,18 +306,18 @@ package final class JournalFiles: @unchecked Sendable {
             findings: findings)
     }
 
-    // MARK: Forgetting
+    // MARK: Purging
 
-    /// Removes the files that hold nothing past `position`, oldest first; the newest stays.
+    /// Removes the files that hold nothing past `position`, oldest first. The newest file is always kept.
     package func purge(upTo position: Position) {
         for segment in index.purge(upTo: position) { unlink(Self.path(directory, segment)) }
     }
 
-    /// Removes everything; the journal begins again after `position`. `history` is that of what comes before; one that does not end there is not used,
-    /// and then nothing older than `position` is known.
+    /// Removes all files and restarts the journal after `position`. `history` describes the preceding log. If it does not end at
+    /// `position`, it is ignored and nothing older than `position` is known.
     package func startOver(after position: Position, history before: LogHistory? = nil) throws(JournalProblem) {
         let known = before.flatMap { $0.end == position ? $0 : nil } ?? LogHistory(state: position.gtid.map { [$0] } ?? [])
-        // First of all: as long as there is a file of the journal it does not count, and without one it must be there.
+        // Write the start file first: it is ignored while any segment exists, and required once none does.
         try JournalStart.write(directory, Array(known.state.suffix(Self.headWritersMax)))
         try orSettle { () throws(JournalProblem) in try removeFiles(keeping: 0) }
         index = .empty
@@ -329,29 +330,31 @@ package final class JournalFiles: @unchecked Sendable {
         try mark.note(position)
     }
 
-    // MARK: What was acknowledged
+    // MARK: Acknowledged position
 
-    /// Takes back, durably, what the node acknowledged beyond `position`: the cluster no longer has it, or no longer counts this node for it.
+    /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer counts this node's
+    /// copy.
     package func promise(only position: Position) throws(JournalProblem) { try mark.set(.upTo(position)) }
 
-    /// How far the node acknowledged is known to nobody, durably.
+    /// Durably marks the acknowledged position as unknown.
     package func forgetPromise() throws(JournalProblem) { try mark.set(.unknown) }
 
-    /// What is durable is promised again.
+    /// Raises the acknowledged position to the durable end again.
     func noteDurable() throws(JournalProblem) { try mark.note(state.durable) }
 
-    /// Brings the mark to the disk; may be called from another thread.
+    /// Fsyncs the mark. May be called from another thread.
     func syncMark() throws(JournalProblem) { try mark.sync() }
 
-    // MARK: Cutting
+    // MARK: Truncating
 
-    /// Makes what is whole durable, and drops the rest.
+    /// Makes the complete transactions durable and drops the rest.
     func finishWriting() throws(JournalProblem) {
         try sync()
         try perform(.dropOpenGroup)
     }
 
-    /// Ends the journal at `position`, whose end in the file number `number` is at `bytes`. That must be durable, and the files whole.
+    /// Truncates the journal at `position`, which ends at offset `bytes` of file `number`. The data must be durable, with no open
+    /// transaction.
     func cutFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?) throws(JournalProblem) {
         guard let at = index.segments.firstIndex(where: { $0.number == number }) else { preconditionFailure("a cut is in one of the files") }
         try orSettle { () throws(JournalProblem) in
@@ -364,7 +367,7 @@ package final class JournalFiles: @unchecked Sendable {
         settle(at: position)
     }
 
-    /// Newest first: a crash in between leaves a contiguous journal.
+    /// Removes files newest first, so that a crash in between leaves a contiguous journal.
     private func removeFiles(keeping count: Int) throws(JournalProblem) {
         if descriptor >= 0 { close(descriptor) }
         descriptor = -1
@@ -376,12 +379,12 @@ package final class JournalFiles: @unchecked Sendable {
         try DiskFile.syncDirectory(directory)
     }
 
-    /// After an error the journal ends where its files do.
+    /// Runs `body`. After an error, resets the in-memory end of the journal to the end of the remaining files.
     private func orSettle(_ body: () throws(JournalProblem) -> Void) throws(JournalProblem) {
         do throws(JournalProblem) {
             try body()
         } catch {
-            // Without its format: what comes next begins a file of its own.
+            // Reopen without a format, so that the next write starts a new file.
             if let newest = index.segments.last { do throws(JournalProblem) { try reopen(newest, nil) } catch {} }
             settle(at: index.last ?? last)
             throw error

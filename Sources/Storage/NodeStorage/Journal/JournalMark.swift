@@ -5,19 +5,20 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// What a node once acknowledged to hold, in a file beside its journal: a journal that became shorter is noticed, be it that a whole file is gone.
+/// The highest position that the node has acknowledged, stored in a file next to the journal. It reveals a shortened journal, even if a
+/// whole file is gone.
 ///
-/// One record of fixed length in the file's first sector, replaced in place after each sync of the journal and before anybody is told of it. The
-/// record itself is synced within a second: until then a power failure, and nothing else, can bring back the earlier one.
+/// The file holds one fixed-length record in its first sector, overwritten in place after each journal sync and before the acknowledgement
+/// is sent. The record is synced within a second. Until then only a power failure can bring back the previous record.
 ///
-/// Not safe for more than one thread, but for `sync()`.
+/// Not thread-safe, except for `sync()`.
 package final class JournalMark: @unchecked Sendable {
     package enum Promise: Hashable, Sendable {
         case upTo(Position)
-        /// The record is lost or damaged: nobody knows.
+        /// The record is lost or damaged.
         case unknown
 
-        /// What votes go by.
+        /// The log end to use when voting.
         package var logEnd: LogEnd {
             switch self {
             case .upTo(let position): LogEnd(position)
@@ -25,7 +26,7 @@ package final class JournalMark: @unchecked Sendable {
             }
         }
 
-        /// What another slave's copy must have at least; whether nobody knows.
+        /// The lowest acceptable position of another slave's snapshot, and whether that position is unknown.
         package var floor: (position: Position, isUnknown: Bool) {
             switch self {
             case .upTo(let position): (position, false)
@@ -34,9 +35,9 @@ package final class JournalMark: @unchecked Sendable {
         }
     }
 
-    /// How the record was found.
+    /// The state of the record when the file was opened.
     package enum Found: Equatable {
-        /// There was none, and should be none: the journal is new, or an earlier version's.
+        /// No record existed and none was expected: the journal is new or from an earlier version.
         case none
         case sound
         case missing
@@ -48,14 +49,15 @@ package final class JournalMark: @unchecked Sendable {
     package let path: String
     package let found: Found
     package private(set) var promise: Promise
-    /// The file holds a record that says so.
+    /// Whether the file holds a valid record.
     private(set) var isBegun: Bool
-    /// The machine went down since it was written: then the record may be older than what was acknowledged last, never newer.
+    /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, but never
+    /// newer.
     let isOfEarlierStart: Bool
     private let start: String
     private let descriptor: Int32
 
-    /// - Parameter isExpected: there was one before.
+    /// - Parameter isExpected: whether the file must already exist.
     init(_ path: String, isExpected: Bool) throws(JournalProblem) {
         self.path = path
         let now = MachineStart.id ?? "-"
@@ -91,7 +93,7 @@ package final class JournalMark: @unchecked Sendable {
         }
     }
 
-    /// `acknowledged <position> <start of the machine> <checksum>`, blanks, and a line's end.
+    /// Formats the record: `acknowledged <position> <boot ID> <checksum>`, padded with spaces and ended by a newline.
     private static func text(_ words: ArraySlice<Substring>) -> String {
         let content = "acknowledged " + words.joined(separator: " ")
         let line = content + " " + CheckedText.checksum(content)
@@ -109,22 +111,22 @@ package final class JournalMark: @unchecked Sendable {
         isBegun = true
     }
 
-    // MARK: Keeping it
+    // MARK: Updating
 
-    /// The journal holds everything up to there, durably: to be called before anybody hears of it. A mark that is beyond stays: the journal has to get
-    /// there again first.
+    /// Records that the journal is durable up to `position`. Call before acknowledging it. A higher mark is kept until the journal reaches
+    /// it again.
     package func note(_ position: Position) throws(JournalProblem) {
         guard case .upTo(let old) = promise, old != position, LogEnd(old) <= LogEnd(position) else { return }
         try write(.upTo(position))
     }
 
-    /// Replaces it, whatever it is, durably.
+    /// Replaces the record unconditionally and durably.
     package func set(_ new: Promise) throws(JournalProblem) {
         try write(new)
         try sync()
     }
 
-    /// The file is there from now on, durably.
+    /// Writes the first record, and makes it and the file's directory entry durable.
     package func begin(_ new: Promise) throws(JournalProblem) {
         try set(new)
         try DiskFile.syncDirectory(TextFile.parent(of: path))

@@ -6,34 +6,34 @@ import Glibc
 package import Replication
 import SystemIO
 
-/// What was found wrong with the journal's files at their opening, and done about it.
+/// A problem found when the journal's files were opened, and how it was handled.
 package struct JournalFinding: Equatable, Sendable, CustomStringConvertible {
     package enum Kind: Equatable, Sendable {
-        /// A crash left something behind the newest file's end; it was cut off.
+        /// A crash left a torn tail in the newest file, which was truncated.
         case tornEnd
-        /// What counts ends before the damage; it, and what comes behind it, is kept in that folder.
+        /// The journal now ends before the damage. The damaged file and all later ones are preserved in the given directory.
         case damage(keptIn: String)
-        /// Where an empty journal begins is not known any more: the database has to tell.
+        /// An empty journal's start position is lost and must be taken from the database.
         case startLost
-        /// How far the journal was acknowledged is not known any more.
+        /// The acknowledged position is lost.
         case markLost
     }
 
     package let kind: Kind
     package let file: String
-    /// Where in the file, in bytes.
+    /// The byte offset in the file.
     package let offset: Int
-    /// How many are no part of the journal any more, in all files.
+    /// The bytes removed from the journal, across all files.
     package let bytes: Int
     package let why: String
 
     package var description: String { "\(file) at byte \(offset): \(why)" }
 }
 
-/// Reads a journal's files and makes them sound: a torn end goes; behind damage nothing counts, and what is there is moved out of the way, so that
-/// the node can fetch it again from another. Whether it lacks then what it once acknowledged, `JournalMark` tells.
+/// Scans and repairs a journal's files. A torn tail is truncated. Everything after damage is moved aside, so that the node can fetch it
+/// again from another node. `JournalMark` shows whether acknowledged data is missing afterwards.
 package struct JournalOpening {
-    /// So many of the newest folders with damaged files are kept.
+    /// The number of most recent directories of damaged files to keep.
     static let keptMax = 3
 
     package let directory: String
@@ -57,7 +57,7 @@ package struct JournalOpening {
         findings.append(JournalFinding(kind: .markLost, file: mark.path, offset: 0, bytes: 0, why: why))
     }
 
-    /// Something is lost that was acknowledged, as far as the files tell.
+    /// Whether the files indicate that acknowledged data was lost.
     var hasDamage: Bool {
         findings.contains {
             switch $0.kind {
@@ -67,7 +67,7 @@ package struct JournalOpening {
         }
     }
 
-    /// Where a journal without a file begins; nil: that was never told.
+    /// Returns the history that precedes a journal without segments, or nil if none is stored.
     mutating func readStart() throws(JournalProblem) -> LogHistory? {
         do throws(JournalProblem) { return try JournalStart.read(directory) } catch {
             guard case .badStart(let file, let why) = error else { throw error }
@@ -84,7 +84,7 @@ package struct JournalOpening {
         }
     }
 
-    /// False: nothing more counts.
+    /// Scans one segment. Returns false if the journal ends here and later files must not be read.
     private mutating func take(_ number: UInt32, behind: ArraySlice<UInt32>) throws(JournalProblem) -> Bool {
         let scanned = try ScannedSegment(directory, number)
         if let previous = segments.last {
@@ -92,7 +92,7 @@ package struct JournalOpening {
                 return try damaged(scanned, keeping: false, at: 0, "the file before it is missing: journal files are numbered without gaps", behind)
             }
             guard !scanned.hasHead || scanned.segment.after == previous.last else {
-                let why = "it goes on after \(scanned.segment.after), and the file before it ends with \(previous.last)"
+                let why = "it starts after \(scanned.segment.after), and the file before it ends with \(previous.last)"
                 return try damaged(scanned, keeping: false, at: 0, why, behind)
             }
         }
@@ -100,11 +100,11 @@ package struct JournalOpening {
         case .whole where scanned.hasHead && (behind.isEmpty || scanned.segment.bytes == scanned.size): break
         case .whole where !behind.isEmpty:
             return try damaged(scanned, keeping: scanned.hasHead, at: scanned.segment.bytes, "it ends in zeros", behind)
-        case .whole: return try removeHeadless(scanned, at: scanned.segment.bytes, "its head is not whole")
+        case .whole: return try removeHeadless(scanned, at: scanned.segment.bytes, "its header is incomplete")
         case .torn(let at, let why) where !behind.isEmpty: return try damaged(scanned, keeping: scanned.hasHead, at: at, why, behind)
         case .torn(let at, let why) where !scanned.hasHead: return try removeHeadless(scanned, at: at, why)
         case .torn(let at, let why): torn(scanned, at: at, why)
-        case .damaged(let at, let why) where behind.isEmpty && scanned.hasHead && isLeftByTheMachine(scanned): torn(scanned, at: at, why)
+        case .damaged(let at, let why) where behind.isEmpty && scanned.hasHead && isPowerFailureDamage(scanned): torn(scanned, at: at, why)
         case .damaged(let at, let why): return try damaged(scanned, keeping: scanned.hasHead, at: at, why, behind)
         }
         add(scanned)
@@ -113,7 +113,8 @@ package struct JournalOpening {
 
     private mutating func add(_ scanned: ScannedSegment) {
         let found = scanned.summary
-        // A head that an earlier version wrote tells less than the files before it, and never more than a later one's.
+        // A header written by an earlier version may list fewer writers than the preceding files, and never more than a later version's
+        // header.
         let head = LogHistory(state: found.stateAtHead ?? [])
         if segments.isEmpty || head.runs.count > history.runs.count { history = head }
         for gtid in found.runs where gtid.domain == 0 && gtid.sequence > history.end.sequence { history.append(gtid) }
@@ -121,8 +122,8 @@ package struct JournalOpening {
         format = found.formatDescription
     }
 
-    /// A power failure can leave a block unwritten though later ones were written; but everything that was acknowledged is on the disk.
-    private func isLeftByTheMachine(_ scanned: ScannedSegment) -> Bool {
+    /// Whether a power failure explains the damage: it can leave a block unwritten before later ones, but never loses acknowledged data.
+    private func isPowerFailureDamage(_ scanned: ScannedSegment) -> Bool {
         mark.isOfEarlierStart && LogEnd(scanned.segment.last) >= mark.promise.logEnd
     }
 
@@ -131,7 +132,7 @@ package struct JournalOpening {
         findings.append(JournalFinding(kind: .tornEnd, file: scanned.path, offset: offset, bytes: bytes, why: why))
     }
 
-    /// A crash came between the newest file's creation and its head's arrival on disk: nothing was acknowledged from it.
+    /// Removes a newest file whose header never reached the disk before a crash. Nothing in it was acknowledged.
     private mutating func removeHeadless(_ scanned: ScannedSegment, at offset: Int, _ why: String) throws(JournalProblem) -> Bool {
         guard unlink(scanned.path) == 0 else { throw .system(scanned.path, SystemError("unlink")) }
         torn(scanned, at: offset, why)
@@ -140,12 +141,12 @@ package struct JournalOpening {
 
     // MARK: Damage
 
-    /// What is sound before the damage stays, if `keeping`; the damaged file and those behind it are kept elsewhere, newest first: after a crash in
-    /// between it is all found again.
+    /// Moves the damaged file and all later ones aside, newest first, so that the damage is found again after a crash in between. If
+    /// `keeping`, the valid part before the damage stays in the journal.
     private mutating func damaged(
         _ scanned: ScannedSegment, keeping: Bool, at offset: Int, _ why: String, _ behind: ArraySlice<UInt32>
     ) throws(JournalProblem) -> Bool {
-        // Nobody must take what is left for all that there was.
+        // Mark the acknowledged position as unknown, so that the remainder is not mistaken for the whole log.
         if !mark.isBegun { try mark.begin(.unknown) }
         let folder = try makeFolder()
         var bytes = scanned.size - (keeping ? scanned.segment.bytes : 0)

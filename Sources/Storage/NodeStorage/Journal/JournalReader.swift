@@ -8,7 +8,7 @@ import MySQLProtocol
 package import Replication
 package import SystemIO
 
-/// Why reading the journal for a replica had to stop.
+/// The reason reading the journal failed.
 package enum JournalReadProblem: Error, Sendable, CustomStringConvertible {
     case notReaching(Position)
     case system(String, SystemError)
@@ -23,9 +23,9 @@ package enum JournalReadProblem: Error, Sendable, CustomStringConvertible {
     }
 }
 
-/// Turns the journal, from one position on, into the packets of a binlog dump, or into the bare events.
+/// Reads the journal from a given position, as binlog dump packets or as raw events.
 ///
-/// Not safe for more than one thread: it is handed from the loop to the reading queue and back with each read.
+/// Not thread-safe: ownership passes from the loop to the read queue and back with each read.
 package final class JournalReader: @unchecked Sendable {
     private static let chunkBytes = 512 << 10
 
@@ -42,15 +42,15 @@ package final class JournalReader: @unchecked Sendable {
     private var descriptor: Int32 = -1
     private var offset = 0
     private var isSkipping = true
-    /// The next transaction's sequence, where it was beyond what might be read.
+    /// The next transaction's sequence number, if it was beyond the read limit.
     private var heldAt: UInt64?
     private var buffer: [UInt8] = []
-    /// An event larger than a chunk, of which the beginning was read.
+    /// The state of a partly read event that is larger than a chunk.
     private var underWay: (sum: EventSum, packets: PacketsUnderWay)?
-    /// Where the replica believes to be: what a heartbeat must name.
+    /// The replica's current file name, which a heartbeat must contain.
     package private(set) var fileName = ""
 
-    /// Packets, as of a server of that number.
+    /// Creates a reader that produces dump packets, as a server with `serverID` would.
     package init(directory: String, after position: Position, serverID: UInt32, sequence: UInt8) {
         self.directory = directory
         self.position = position
@@ -58,7 +58,7 @@ package final class JournalReader: @unchecked Sendable {
         self.sequence = sequence
     }
 
-    /// The transactions' events and the descriptions of their format, one behind the other.
+    /// Creates a reader that produces concatenated transaction events and format descriptions.
     package init(directory: String, after position: Position) {
         self.directory = directory
         self.position = position
@@ -70,10 +70,10 @@ package final class JournalReader: @unchecked Sendable {
         if descriptor >= 0 { close(descriptor) }
     }
 
-    /// What is read next goes on with an event.
+    /// Whether the next read continues an event.
     package var isWithinEvent: Bool { underWay != nil }
 
-    /// Whether `index` holds more than was read so far. Transactions beyond the sequence `limit` are not read.
+    /// Whether `index` contains unread data. Transactions beyond the sequence number `limit` are not read.
     package func hasMore(in index: JournalIndex, upTo limit: UInt64 = .max) -> Bool {
         if let heldAt, heldAt > limit { return false }
         guard let segment else { return index.last != nil }
@@ -81,7 +81,7 @@ package final class JournalReader: @unchecked Sendable {
         return offset < now.bytes || index.segment(number: segment.number + 1) != nil
     }
 
-    /// Packets of the next events, some hundred kilobytes at most, which may end within a large event; empty when there is nothing more.
+    /// Returns about one chunk of the next events, which may end inside a large event. Empty if there is nothing more to read.
     package func read(_ index: JournalIndex, upTo limit: UInt64 = .max) throws(JournalReadProblem) -> [UInt8] {
         var out: [UInt8] = []
         heldAt = nil
@@ -102,8 +102,8 @@ package final class JournalReader: @unchecked Sendable {
         return out
     }
 
-    /// As `read`, without waiting for the disk: nil where that would be needed, or something else is to be done than to read on. What fails here fails
-    /// in `read`, too, and is told there.
+    /// Like `read`, but only from the page cache. Returns nil if the read would block or needs to open a file. It also returns nil on
+    /// errors, which `read` then reports.
     package func readCached(_ index: JournalIndex, upTo limit: UInt64 = .max) -> [UInt8]? {
         if let heldAt, heldAt > limit { return nil }
         heldAt = nil
@@ -113,7 +113,7 @@ package final class JournalReader: @unchecked Sendable {
         return out.isEmpty ? nil : out
     }
 
-    /// A heartbeat for a replica that has everything. It refuses one from before where it counts itself to be, so this one is from the far end.
+    /// Returns a heartbeat for a caught-up replica. It uses the maximum offset, because the replica rejects one behind its own position.
     package func heartbeat() -> [UInt8] {
         var out: [UInt8] = []
         guard case .packets(let serverID) = form else { return out }
@@ -132,7 +132,7 @@ package final class JournalReader: @unchecked Sendable {
         }
     }
 
-    /// A binlog dump announces each file by an artificial rotation, its format, and what came before it.
+    /// Opens a segment. A binlog dump starts each file with an artificial rotate event, the format description and a GTID list.
     private func open(_ next: JournalSegment, _ out: inout [UInt8]) throws(JournalReadProblem) {
         if descriptor >= 0 { close(descriptor) }
         let path = directory + "/" + next.fileName
@@ -153,7 +153,7 @@ package final class JournalReader: @unchecked Sendable {
             guard let header = buffer.withUnsafeBytes({ EventHeader(UnsafeRawBufferPointer(rebasing: $0[at...])) }) else { break }
             guard header.eventBytes >= EventHeader.byteCount, header.eventBytes <= end - offset - at else { throw .damaged(fileName, .truncated) }
             if at + header.eventBytes > buffer.count {
-                // One that is larger than a chunk comes in pieces, the first of which is a chunk.
+                // An event larger than a chunk is sent in pieces, the first of which is a full chunk.
                 if at == 0 {
                     begin(header, &out)
                     at = try goOn(&out)
@@ -174,8 +174,8 @@ package final class JournalReader: @unchecked Sendable {
         underWay = (EventSum(eventBytes: header.eventBytes), packets)
     }
 
-    /// Forwards what the buffer has of the event under way, and says how much that is. The last piece is forwarded only if the checksum is right: the
-    /// database takes no event that is not whole.
+    /// Forwards the buffered part of the current large event and returns its length. The last piece is forwarded only if the checksum is
+    /// correct, and the database discards an incomplete event.
     private func goOn(_ out: inout [UInt8]) throws(JournalReadProblem) -> Int {
         guard var (sum, packets) = underWay else { return 0 }
         let piece = buffer.prefix(sum.left)
@@ -203,7 +203,7 @@ package final class JournalReader: @unchecked Sendable {
         }
     }
 
-    /// Whether the transaction that begins here is beyond what may be read.
+    /// Whether the transaction that begins here is beyond the read limit.
     private func isHeld(_ header: EventHeader, _ range: Range<Int>, _ limit: UInt64) throws(JournalReadProblem) -> Bool {
         let result: Result<UInt64, BinlogError> = buffer.withUnsafeBytes { bytes in
             Result { () throws(BinlogError) in try GTIDEvent(event: UnsafeRawBufferPointer(rebasing: bytes[range]), header: header).gtid.sequence }
@@ -219,7 +219,7 @@ package final class JournalReader: @unchecked Sendable {
     private func pass(_ header: EventHeader, _ range: Range<Int>, _ out: inout [UInt8]) throws(JournalReadProblem) {
         let result: Result<Void, BinlogError> = buffer.withUnsafeBytes { bytes in
             let event = UnsafeRawBufferPointer(rebasing: bytes[range])
-            // The disk may have lost it since it was written: the database must not be what finds that.
+            // The data may have been corrupted on disk since it was written. Detect that here, before it reaches the database.
             guard header.type == .formatDescription || verifyChecksum(event: event, Digests.crc32) else { return .failure(.badChecksum) }
             return Result { () throws(BinlogError) in try pass(header, event, &out) }
         }

@@ -4,11 +4,11 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// The file `start`: who wrote what comes before a journal that has no file yet.
+/// The file `start`, which stores the writer history that precedes a journal without segments.
 package enum JournalStart {
     private static func path(_ directory: String) -> String { directory + "/start" }
 
-    /// Nil when that was never told.
+    /// Returns nil if no start was stored.
     package static func read(_ directory: String) throws(JournalProblem) -> LogHistory? {
         let path = path(directory)
         let content: TextFile.Content?
@@ -21,13 +21,13 @@ package enum JournalStart {
             switch content {
             case .checked(let text), .unchecked(let text): text
             }
-        guard text.last == "\n" else { throw .badStart(file: path, "it ends within its line") }
+        guard text.last == "\n" else { throw .badStart(file: path, "its line is incomplete") }
         let gtids = text.dropLast().split(separator: ",").map { GTID($0) }
-        guard !gtids.contains(nil) else { throw .badStart(file: path, "it is no list of GTIDs") }
+        guard !gtids.contains(nil) else { throw .badStart(file: path, "it is not a list of GTIDs") }
         return LogHistory(state: gtids.compactMap { $0 })
     }
 
-    /// On disk when this returns. `state`: of each writer the last transaction, oldest first.
+    /// Stores `state` durably. It holds the last transaction of each writer, oldest first.
     package static func write(_ directory: String, _ state: [GTID]) throws(JournalProblem) {
         let path = path(directory)
         do throws(SystemError) {

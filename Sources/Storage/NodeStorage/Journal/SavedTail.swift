@@ -6,9 +6,9 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// What was cut off a journal, as a binlog file: for whoever wants to look what it was that no node took over.
+/// Saves the transactions truncated from a journal as a binlog file, so that an operator can inspect them.
 package final class SavedTail {
-    /// So many of the newest are kept in a directory.
+    /// The number of most recent files to keep in a directory.
     static let filesMax = 10
     private static let chunkBytes = 1 << 20
 
@@ -20,7 +20,8 @@ package final class SavedTail {
     private var written = 0
     private var format: FormatDescription
 
-    /// `state`: what comes before. Nothing is at `path` before `finish`; what is there already stays, and the file gets a number.
+    /// `state` is the GTID state before the first transaction. The file appears at `path` only after `finish`, with a number added if that
+    /// name is taken.
     init(_ path: String, _ format: FormatDescription, after state: ArraySlice<GTID>) throws(JournalProblem) {
         self.path = path
         self.format = format
@@ -40,7 +41,7 @@ package final class SavedTail {
         }
     }
 
-    /// The events that follow are in this format.
+    /// Sets the format of the following events.
     package func begin(_ format: FormatDescription) {
         guard format.served != self.format.served else { return }
         self.format = format
@@ -58,7 +59,7 @@ package final class SavedTail {
         gathered.removeAll(keepingCapacity: true)
     }
 
-    /// Makes it durable and gives where it is.
+    /// Makes the file durable and returns its path.
     package func finish() throws(JournalProblem) -> String {
         try flush()
         guard fsync(descriptor) == 0 else { throw .system(new, SystemError("fsync")) }
@@ -71,7 +72,7 @@ package final class SavedTail {
         return free
     }
 
-    /// A cut that a crash interrupted is done again with less to save: that must not replace what was saved first.
+    /// Returns an unused path. A truncation repeated after a crash has less to save, and must not overwrite the first file.
     private func freePath() -> String {
         let stem = path.hasSuffix(".binlog") ? String(path.dropLast(7)) : path
         let suffix = String(path.dropFirst(stem.count))

@@ -6,27 +6,27 @@ import Glibc
 import Replication
 import SystemIO
 
-/// A file of the journal, read through: how far it is sound, and what is behind that.
+/// The result of scanning a journal file: the extent of its valid data, and what follows it.
 package struct ScannedSegment {
     package enum End: Equatable {
-        /// Nothing is behind what counts, or nothing but the zeros that a file is kept longer by.
+        /// Nothing follows the valid data, except possibly preallocated zeros.
         case whole
-        /// What counts is followed by something that no sound event follows: a crash leaves that. Why it is not sound.
+        /// The valid data is followed by invalid data and no further valid event, as after a crash. The string gives the reason.
         case torn(at: Int, String)
-        /// Sound events stand behind what is not: no crash of the process leaves that.
+        /// Valid events follow invalid data, which a process crash cannot cause.
         case damaged(at: Int, String)
     }
 
     private static let chunkBytes = 1 << 20
 
     package let path: String
-    /// Up to the last whole transaction before what is not sound.
+    /// The segment up to the last complete transaction before any invalid data.
     let segment: JournalSegment
     package let summary: JournalSummary
     package let size: Int
     package let end: End
 
-    /// The format and what came before it could be read.
+    /// Whether the header, which holds the format description and the preceding GTID state, could be read.
     var hasHead: Bool { summary.formatDescription != nil && summary.stateAtHead != nil }
 
     init(_ directory: String, _ number: UInt32) throws(JournalProblem) {
@@ -69,7 +69,7 @@ package struct ScannedSegment {
         let open = scanner.summary.openGroup
         let hasRest = try holdsMoreThanZeros(descriptor, path, from: at)
         if !hasRest, open == nil { return .whole }
-        let why = hasRest ? "\(fault?.error ?? .truncated)" : open.map { "transaction \($0) is not whole" } ?? ""
+        let why = hasRest ? "\(fault?.error ?? .truncated)" : open.map { "transaction \($0) is incomplete" } ?? ""
         return try BinlogFileReader.soundEvent(in: path, from: at) == nil ? .torn(at: at, why) : .damaged(at: at, why)
     }
 

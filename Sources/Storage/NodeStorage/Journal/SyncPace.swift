@@ -1,8 +1,8 @@
-/// Whether the disk syncs so fast that the loop may wait for it: less than it takes to wake another thread and to be woken by it.
+/// Tracks whether fsync is fast enough to run on the event loop, that is, cheaper than a round trip to another thread.
 ///
-/// One slow sync ends that, so a disk that gets slow, or hangs, holds the loop up once; many fast ones in a row bring it back.
+/// One slow sync disables this, so a slow or hung disk blocks the loop only once. A run of fast syncs enables it again.
 package struct SyncPace: Sendable {
-    /// What the loop may be held up for, in nanoseconds.
+    /// The longest that a sync may block the loop.
     static let fastNs: UInt64 = 1_000_000
     static let neededInARow = 8
 

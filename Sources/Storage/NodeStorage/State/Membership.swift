@@ -4,16 +4,17 @@ import EventLoop
 import Glibc
 package import SystemIO
 
-/// The list of members on this node's disk.
+/// The member list on this node's disk.
 ///
-/// The file: a line `stamp epoch.version`, with `.forced` behind it where an operator made the master without the others, then a line a node, `uuid id address kind`; of kind `removed` is a node that is not let in again. It is
-/// replaced whole, so that a crash leaves the old or the new one. The same text goes to the other nodes.
+/// The file starts with the line `stamp epoch.version`, with the suffix `.forced` if an operator promoted the master by force. Each node
+/// has a line `uuid id address kind`. A node of kind `removed` is never admitted again. The file is replaced atomically. The same text is
+/// sent to the other nodes.
 package struct Membership: Sendable {
-    /// Why a list can't be this node's.
+    /// The reason this node cannot use a list.
     package enum Problem: Error, Equatable {
-        /// It is no list of members.
+        /// The text is not a member list.
         case unreadable
-        /// Its file is not what was written to it. Why.
+        /// The file is corrupt, for the given reason.
         case damaged(String)
         case fault(ListFault)
         case system(SystemError)
@@ -21,10 +22,10 @@ package struct Membership: Sendable {
 
     private let path: String
     package private(set) var list = MemberList.unknown
-    /// Another node's list that was refused last: it comes again and again, and is told of once.
+    /// The last rejected list from another node. It arrives repeatedly but is reported only once.
     private var refused: String?
 
-    /// Reads the file; without one no node is known. `isExpected`: there was one.
+    /// Reads the file. Without a file no node is known, unless `isExpected` says that one must exist.
     package init(path: String, own: NodeIdentity, isExpected: Bool = false) throws(StoredProblem) {
         self.path = path
         do throws(Problem) {
@@ -44,21 +45,21 @@ package struct Membership: Sendable {
         case nil: if isExpected, access(wrongPath, F_OK) != 0 { throw .damaged("it is gone") }
         case .checked(let text)?: list = try Self.read(text, own)
         case .unchecked(let text)?:
-            // An earlier version's: that its last line is whole is all that can be seen.
-            guard text.last == "\n" else { throw .damaged("it ends within a line") }
-            guard Self.parse(text) != nil else { throw .damaged("it is no list of members") }
+            // Earlier versions wrote no checksum, so truncation shows only as an incomplete last line.
+            guard text.last == "\n" else { throw .damaged("its last line is incomplete") }
+            guard Self.parse(text) != nil else { throw .damaged("it is not a list of members") }
             list = try Self.read(text, own)
             do throws(SystemError) { try TextFile.replaceChecked(path, with: text) } catch { throw .system(error) }
         }
     }
 
-    /// An operator who wants the list founded again gives it this name.
+    /// An operator renames the file to this path to have the list bootstrapped again.
     private var wrongPath: String { path + ".wrong" }
 
     package var configuration: Configuration { list.configuration }
     package var removed: [MemberList.Removed] { list.removed }
 
-    /// The members' folders.
+    /// The UUIDs of the members' data directories.
     package var uuids: [NodeID: String] { Dictionary(configuration.members.map { ($0.id, $0.uuid) }) { first, _ in first } }
 
     private static func read(_ text: String, _ own: NodeIdentity) throws(Problem) -> MemberList {
@@ -67,9 +68,9 @@ package struct Membership: Sendable {
         return list
     }
 
-    // MARK: As text
+    // MARK: Text format
 
-    /// Nil for what is no list. Whether it makes sense is for `MemberList.fault` to say.
+    /// Returns nil if the text is not a list. `MemberList.fault` checks whether the list is consistent.
     package static func parse(_ text: String) -> MemberList? {
         var stamp = ConfigurationStamp(epoch: .first, version: 0)
         var members: [Member] = []
@@ -102,30 +103,31 @@ package struct Membership: Sendable {
         return "stamp \(list.configuration.stamp)\(list.isForced ? forced : "")\n" + (members + gone).joined()
     }
 
-    /// Earlier versions read the stamp without it.
+    /// Earlier versions ignore this suffix when they parse the stamp.
     private static let forced = ".forced"
 
     package var text: String { Self.text(list) }
 
-    /// On disk when this returns; what could not be stored is not so here either.
+    /// Stores the list durably. If storing fails, the in-memory list is unchanged.
     package mutating func install(_ new: MemberList) throws(SystemError) {
         guard new != list else { return }
         try TextFile.replaceChecked(path, with: Self.text(new))
         list = new
-        // From here on a list that is gone is missed again.
+        // From now on a missing list is an error again.
         if rename(wrongPath, path + ".before") != 0, errno != ENOENT { throw SystemError("rename \(wrongPath)") }
     }
 
-    /// What is to be done with another node's list.
+    /// The decision about a list received from another node.
     package enum Offer: Equatable {
-        /// It is newer, and makes sense.
+        /// The list is newer and consistent.
         case newer(MemberList)
-        /// This node's is as new, or the same was refused before.
+        /// This node's list is at least as new, or the same list was rejected before.
         case known
         case refused(Problem)
     }
 
-    /// - Parameter isOfMaster: this node follows it. Then a list that some made by force without the others gives way to that of the others, whatever its stamp.
+    /// - Parameter isOfMaster: whether the list comes from the master that this node follows. If so, an unforced list replaces a forced
+    /// one, whatever their stamps.
     package mutating func offered(_ text: String, to own: NodeIdentity, isOfMaster: Bool = false) -> Offer {
         do throws(Problem) {
             guard let list = Self.parse(text) else { throw .unreadable }

@@ -6,9 +6,9 @@ package import EventLoop
 import Glibc
 package import SystemIO
 
-/// The node's folder: held by one process at a time, and what the node knows of itself.
+/// The node's data directory, locked by one process at a time, and the node state stored in it.
 @LoopActor package final class NodeDirectory {
-    /// Why the folder can't be used.
+    /// The reason the data directory cannot be used.
     package enum Problem: Error, CustomStringConvertible {
         case inUse(String)
         case contradicts(path: String, what: String, is: String, wanted: String)
@@ -19,11 +19,14 @@ package import SystemIO
             switch self {
             case .inUse(let path): "the data directory \(path) is used by another running ddbnode; stop it, or choose another with --data"
             case .contradicts(let path, let what, let found, let wanted):
-                "the data directory \(path) belongs to a node whose \(what) is \(found), not \(wanted); start it so, or choose another with --data"
+                "the data directory \(path) belongs to a node whose \(what) is \(found), not \(wanted); start it with that value, "
+                    + "or choose another with --data"
             case .unreadable(let path, let why):
                 """
-                \(path) is damaged, or not a ddbnode's: \(why). For whom this node voted, and what it acknowledged, can't be guessed. In a cluster say .remove \
-                with its id on the master, empty the data directory and start it: it joins as a new node and takes a snapshot. A node that was always alone: \
+                \(path) is damaged, or not a ddbnode file: \(why). This node's vote and acknowledged position can't be recovered. \
+                In a cluster run .remove \
+                with its id on the master, empty the data directory and start it: it joins as a new node and takes a snapshot. \
+                A node that was always alone: \
                 remove node.state and members, its database stays
                 """
             case .system(let error):
@@ -31,7 +34,7 @@ package import SystemIO
             }
         }
 
-        /// Whether the command line or the configuration is to blame, rather than the machine.
+        /// Whether the cause is the command line or the configuration rather than the machine.
         package var isUsage: Bool {
             switch self {
             case .contradicts, .inUse: true
@@ -40,7 +43,7 @@ package import SystemIO
         }
     }
 
-    /// Absolute.
+    /// The absolute path.
     package let path: String
     package private(set) var state: State
     private let lock: Int32
@@ -51,12 +54,12 @@ package import SystemIO
         self.lock = lock
     }
 
-    /// The first master is 1 unless told otherwise.
+    /// The first master's ID defaults to 1.
     private static func first(_ role: NodeKind) -> NodeID? { role == .master ? NodeID(rawValue: 1) : nil }
 
     private static func statePath(_ path: String) -> String { path + "/node.state" }
 
-    /// Opens the folder, or makes it, and holds it until the process ends.
+    /// Opens or creates the directory, and locks it until the process exits.
     package static func open(_ path: String, role: NodeKind, id: NodeID?, cluster: String) throws(Problem) -> NodeDirectory {
         let path = try absolute(path)
         let lock = try hold(path)
@@ -72,7 +75,7 @@ package import SystemIO
         }
         guard state.cluster == cluster else { throw .contradicts(path: path, what: "cluster", is: state.cluster, wanted: cluster) }
         if let id, let kept = state.id, id != kept { throw .contradicts(path: path, what: "id", is: "\(kept)", wanted: "\(id)") }
-        // It was started as a slave that found no master, for one, and is to be the first master now.
+        // The node may have no ID yet, for example if it first ran as a slave that found no master and is now the first master.
         var named = state
         if role == .master { named.id = state.id ?? id ?? first(role) }
         let directory = NodeDirectory(path: path, state: named, lock: lock)
@@ -80,7 +83,7 @@ package import SystemIO
         return directory
     }
 
-    /// What the folder says of its node, and whether it has a checksum; nil: it is a new one.
+    /// Returns the stored state and whether it has a checksum, or nil if the directory is new.
     package static func stored(in path: String) throws(Problem) -> (State, isChecked: Bool)? {
         let file = statePath(path)
         let content: TextFile.Content?
@@ -91,11 +94,11 @@ package import SystemIO
         switch content {
         case .checked(let text)?: return (try state(text, of: file), true)
         case .unchecked(let text)?:
-            // An earlier version's: that its last line is whole is all that can be seen.
-            guard text.last == "\n" else { throw .unreadable(file, "it ends within a line") }
+            // Earlier versions wrote no checksum, so truncation shows only as an incomplete last line.
+            guard text.last == "\n" else { throw .unreadable(file, "its last line is incomplete") }
             return (try state(text, of: file), false)
         case nil:
-            // As a new node it would forget for whom it voted, and what it acknowledged.
+            // Starting as a new node would lose this node's vote and its acknowledged position.
             for name in ["members", "journal", "journal.mark"] where access("\(path)/\(name)", F_OK) == 0 {
                 throw .unreadable(file, "it is gone, while \(path)/\(name) is there")
             }
@@ -123,7 +126,7 @@ package import SystemIO
         let file = path + "/node.lock"
         let descriptor = Glibc.open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(SystemError("open \(file)")) }
-        // A child of a node killed a moment ago may not have let go yet.
+        // A child process of a node that was just killed may still hold the lock.
         for _ in 0..<20 {
             if flock(descriptor, LOCK_EX | LOCK_NB) == 0 { return descriptor }
             guard errno == EWOULDBLOCK || errno == EINTR else { break }
@@ -140,43 +143,43 @@ package import SystemIO
         nanosleep(&pause, nil)
     }
 
-    /// Remembers the id that the master gave.
+    /// Stores the ID that the master assigned.
     package func keep(id: NodeID) throws(SystemError) {
         state.id = id
         try save()
     }
 
-    /// On disk before a vote is given.
+    /// Must be durable before a vote is granted.
     package func keep(_ hardState: HardState) throws(SystemError) { try keep { $0.hardState = hardState } }
 
-    /// On disk before its leader is answered.
+    /// Must be durable before the witness responds to its leader.
     package func keep(_ record: InSyncRecord) throws(SystemError) { try keep { $0.inSync = record } }
 
-    /// On disk before it stops leading.
+    /// Must be durable before the node steps down.
     package func keep(gaveWay: Bool) throws(SystemError) { if state.gaveWay != gaveWay { try keep { $0.gaveWay = gaveWay } } }
 
-    /// Before the database takes its first write.
+    /// Must be called before the database accepts its first write.
     package func keepWrote() throws(SystemError) {
         guard !state.wrote else { return }
         try keep { $0.wrote = true }
     }
 
-    /// On disk once the journal's mark is.
+    /// Must be called only after the journal's mark is durable.
     package func keepMarksJournal() throws(SystemError) { if !state.marksJournal { try keep { $0.marksJournal = true } } }
 
     package func keep(pausedFor master: NodeID?) throws(SystemError) { if state.pausedFor != master { try keep { $0.pausedFor = master } } }
 
     package func keepRemoved(_ isRemoved: Bool) throws(SystemError) { try keep { $0.isRemoved = isRemoved } }
 
-    /// The list of members is there, and must be from now on.
+    /// Records that a member list exists, so that a missing file is an error from now on.
     package func keepListed() throws(SystemError) { if !state.isListed { try keep { $0.isListed = true } } }
 
-    /// Before the list of members that makes it so, or behind it.
+    /// Store true before the member list that requires it, and false after the list.
     package func keep(othersMayElect: Bool) throws(SystemError) {
         if state.othersMayElect != othersMayElect { try keep { $0.othersMayElect = othersMayElect } }
     }
 
-    /// Before another node has what this one's disk may not have.
+    /// Must be called before another node receives a transaction that may not be durable here.
     package func keepReadAhead() throws(SystemError) {
         guard let boot = Self.currentBoot else { throw SystemError("read the machine's boot_id", ENOENT) }
         guard !state.readAhead || state.boot != boot else { return }
@@ -186,13 +189,15 @@ package import SystemIO
         }
     }
 
-    /// This node's disk has all that another node may have.
+    /// Records that everything another node may have received is durable here.
     package func keepNothingAhead() throws(SystemError) { if state.readAhead { try keep { $0.readAhead = false } } }
 
-    /// A power failure may have taken transactions from this node that others have. What it wrote next would have the same GTIDs with another content.
+    /// Whether a power failure may have lost transactions here that other nodes have. New writes would reuse their GTIDs for different
+    /// content.
     package var mayLackWhatItSent: Bool { state.readAhead && machineRestarted }
 
-    /// The journal has all that the database wrote, up to there; nil: the database is known to have what the cluster has.
+    /// Records that the journal holds everything the database wrote, up to `position`. Nil means the database is known to match the
+    /// cluster's log.
     package func keep(unsettled position: Position?) throws(SystemError) {
         guard state.wrote || state.unsettled != position else { return }
         try keep {
@@ -202,7 +207,7 @@ package import SystemIO
         }
     }
 
-    /// What could not be stored is not so here either.
+    /// Applies and saves a change. If saving fails, the in-memory state is unchanged.
     private func keep(_ change: (inout State) -> Void) throws(SystemError) {
         let before = state
         change(&state)
@@ -212,17 +217,17 @@ package import SystemIO
         }
     }
 
-    /// Whether the machine was started again since the database ran last: what was not synced may be lost.
+    /// Whether the machine has rebooted since the database last ran, so that unsynced data may be lost.
     package var machineRestarted: Bool { state.boot != nil && state.boot != Self.currentBoot }
 
-    /// Remembers that the database runs during this start of the machine.
+    /// Records that the database runs during the current boot.
     package func keepBoot() throws(SystemError) {
         guard state.boot != Self.currentBoot else { return }
         state.boot = Self.currentBoot
         try save()
     }
 
-    /// Remembers the doubt until what it is about is applied: the database may crash again before.
+    /// Stores the position until the doubtful transaction is applied, because the database may crash again before that.
     package func keep(doubtAfter position: Position?) throws(SystemError) {
         guard state.doubtAfter != position else { return }
         state.doubtAfter = position

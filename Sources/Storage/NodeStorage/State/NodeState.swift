@@ -2,52 +2,53 @@ package import ClusterModel
 package import Consensus
 
 extension NodeDirectory {
-    /// What a node keeps about itself across restarts.
+    /// The node state that persists across restarts.
     package struct State {
-        /// Made once with the folder.
+        /// Generated once, when the data directory is created.
         package var uuid: String
-        /// Nil until the master gave one.
+        /// Nil until the master assigns one.
         package var id: NodeID?
-        /// What it was told to be at first; what it is now is for the cluster to say.
+        /// The initially configured role. The cluster determines the current role.
         package var role: NodeKind
         package var cluster: String
-        /// What it must remember of elections.
+        /// The persistent election state: the epoch and the vote.
         package var hardState = HardState.initial
-        /// It leads, or led last: its database may hold what no other node has.
+        /// Whether the node is master or last ran as one, so that its database may hold transactions that no other node has.
         package var wrote = false
-        /// Other nodes may have had what its database wrote before this node's disk had it.
+        /// Whether other nodes may have received this database's writes before they were durable here.
         package var readAhead = false
-        /// Its list of members ended elections, and others may elect still by the one before.
+        /// Whether this node's member list disabled elections while other nodes may still elect under the previous list.
         package var othersMayElect = false
-        /// What its database wrote up to here as master may not be the cluster's: that is to be found out before the database starts.
+        /// The end of this node's writes as master, which may not be in the cluster's log. That must be resolved before the database
+        /// starts.
         package var unsettled: Position?
-        /// The machine's start during which the node's database ran last.
+        /// The ID of the boot during which the database last ran.
         var boot: String?
-        /// A crash may have left the database with the definition after this position done but not counted.
+        /// A crash may have left the DDL statement after this position applied but unrecorded.
         package var doubtAfter: Position?
-        /// Beside its journal is a mark of how far that was acknowledged.
+        /// Whether the journal has a mark file with its acknowledged position.
         package var marksJournal = false
-        /// There is a list of members.
+        /// Whether a member list has been stored.
         package var isListed = false
-        /// It was removed from its cluster.
+        /// Whether the node was removed from its cluster.
         package var isRemoved = false
-        /// What it wrote as master is not the cluster's: until its log is the start of another master's, it neither votes nor stands.
+        /// Whether the node yielded to a rival master. It neither votes nor campaigns until its log is a prefix of another master's.
         package var gaveWay = false
-        /// An operator has paused failover: none but this master stands for election unasked.
+        /// Set while an operator has paused failover. Only this master then campaigns without being asked.
         package var pausedFor: NodeID?
-        /// A witness's: for whom it may vote.
+        /// On a witness, the nodes that it may vote for.
         package var inSync: InSyncRecord?
     }
 }
 
-/// A line of a node's state that says nothing.
+/// An invalid line in the node state.
 package struct NodeStateFault: Error, CustomStringConvertible {
     package let line: Substring
 
-    package var description: String { line.isEmpty ? "something is missing in it" : "\"\(line.prefix(80))\" is no line of it" }
+    package var description: String { line.isEmpty ? "a required key is missing" : "\"\(line.prefix(80))\" is not a valid line" }
 }
 
-/// As text: a line `key=value` for each thing that is known. Lines of later versions are left out.
+/// The text format: one `key=value` line for each value that is set. Unknown keys from later versions are ignored.
 extension NodeDirectory.State {
     package var text: String {
         let known = [
@@ -60,7 +61,7 @@ extension NodeDirectory.State {
         return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(cluster)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
     }
 
-    /// What can't be read is no absent value: it is an error.
+    /// An unparsable value is an error and is never treated as absent.
     package init(_ text: String) throws(NodeStateFault) {
         var lines: [Substring: Substring] = [:]
         for line in text.split(separator: "\n") {
@@ -74,7 +75,7 @@ extension NodeDirectory.State {
             return value
         }
         func flag(_ key: Substring) throws(NodeStateFault) -> Bool { try value(key) { $0 == "yes" ? true : nil } ?? false }
-        /// "-" is before the first transaction.
+        /// "-" is the position before the first transaction.
         func position(_ key: Substring) throws(NodeStateFault) -> Position? {
             try value(key) { $0 == "-" ? .start : GTID($0).map { Position($0) } }
         }
