@@ -2,24 +2,24 @@ package import ClusterModel
 package import EventLoop
 import MySQLProtocol
 
-/// How a binlog reader ended by itself.
+/// The reason that a binlog reader stopped without being closed.
 package enum BinlogReaderEnd: Sendable {
-    /// The database can't be reached, or went away: worth another try.
+    /// The database is unreachable or dropped the connection. The caller should retry.
     case lost(String)
-    /// The database refused to send from this position: its binlog does not hold it (any more).
+    /// The database refused the start position because its binlog does not, or no longer does, contain it.
     case positionGone(String)
     /// The database refused for another reason.
     case refused(String)
 }
 
-/// Reads the binlog of a database as a replica does, from one position on.
+/// Streams a database's binlog from a given position, as a replica does.
 ///
-/// libmariadb's own replication calls are of no use for this: they acknowledge events before their caller has seen them.
+/// libmariadb's replication API is unsuitable because it acknowledges events before the caller has seen them.
 package final class BinlogReader: ChannelHandler {
-    /// MariaDB's error for a position that it can't serve (ER_MASTER_FATAL_ERROR_READING_BINLOG).
+    /// ER_MASTER_FATAL_ERROR_READING_BINLOG, which MariaDB returns for a position that it cannot serve.
     private static let positionError: UInt16 = 1236
     private static let heartbeatNanoseconds: UInt64 = 5_000_000_000
-    /// A larger event is handed over in pieces, where that is wanted.
+    /// Larger events are delivered in pieces if the caller passed `more`.
     private static let wholeBytesMax = 64 << 10
 
     private let loop: EventLoop
@@ -34,10 +34,11 @@ package final class BinlogReader: ChannelHandler {
     private var isDelivering = false
     private var isClosed = false
 
-    /// Begins at the first transaction after `position`. `event` is handed each event, valid during the call, and returns false to pause until
-    /// `resume()`. With `more`, `event` is handed a large one's first bytes alone, some ten thousand at least, and `more` what follows of it, as it comes.
-    /// `ended` is called once, unless `close()` came first. `serverID` must be unlike that of any other reader of this database. `semiSync`: commits
-    /// wait until `acknowledge` covers them, where the database is so configured; an event that one waits for wants an acknowledgement.
+    /// Starts at the first transaction after `position`. `event` receives each event, valid only during the call, and returns false to
+    /// pause until `resume()`. If `more` is set, `event` receives only the start of a large event (at least some ten thousand bytes) and
+    /// `more` receives the rest. `ended` is called once, unless `close()` comes first. `serverID` must be unique among this database's
+    /// readers. With `semiSync`, and if the server is configured for it, commits wait for `acknowledge`; `wantsAck` marks the events that
+    /// they wait for.
     package init(
         _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, name: String, semiSync: Bool = false,
         event: @escaping (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool,
@@ -74,21 +75,21 @@ package final class BinlogReader: ChannelHandler {
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, !isClosed, try takeNext() {}
+            while !isPaused, !isClosed, try processNextPacket() {}
         } catch {
             end(.lost(error.description))
         }
     }
 
-    private func takeNext() throws(PacketError) -> Bool {
-        guard let more else { return try packets.next { payload, _ in self.take(payload) } != nil }
+    private func processNextPacket() throws(PacketError) -> Bool {
+        guard let more else { return try packets.next { payload, _ in self.process(payload) } != nil }
         let took: Void? = try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax) { piece in
-            if piece.isFirst { self.take(piece.bytes) } else if !more(piece.bytes, piece.isLast) { self.pause() }
+            if piece.isFirst { self.process(piece.bytes) } else if !more(piece.bytes, piece.isLast) { self.pause() }
         }
         return took != nil
     }
 
-    private func take(_ payload: UnsafeRawBufferPointer) {
+    private func process(_ payload: UnsafeRawBufferPointer) {
         let action = dump.received(payload)
         if case .event(let range, let wantsAck) = action {
             if !event(UnsafeRawBufferPointer(rebasing: payload[range]), wantsAck) { pause() }
@@ -102,24 +103,24 @@ package final class BinlogReader: ChannelHandler {
         case .send(let bytes): channel?.write(bytes)
         case .event: break
         case .failed(let error):
-            let words = "\(error.code) \(error.message)"
-            // The number stands for other troubles of reading, too; the position's own two messages speak of the GTID.
-            end(error.code == Self.positionError && error.message.contains("GTID") ? .positionGone(words) : .refused(words))
+            let message = "\(error.code) \(error.message)"
+            // Other read failures use this code too. The two messages about a missing position both mention the GTID.
+            end(error.code == Self.positionError && error.message.contains("GTID") ? .positionGone(message) : .refused(message))
         case .ended: end(.lost("the database ended the dump"))
-        case .disconnect: end(.lost("the database sent what is no binlog"))
+        case .disconnect: end(.lost("the database sent a malformed binlog stream"))
         }
     }
 
-    /// Releases the commits that wait for anything up to this place of the binlog.
+    /// Sends a semi-sync acknowledgement, which releases the commits up to these binlog coordinates.
     package func acknowledge(_ place: BinlogPlace) { channel?.write(BinlogDump.ack(file: place.file, position: place.offset)) }
 
-    /// Hands over nothing more until `resume()`.
+    /// Stops delivering events until `resume()`.
     package func pause() {
         isPaused = true
         channel?.pauseReading()
     }
 
-    /// Goes on after `event` returned false.
+    /// Resumes delivery after `event` returned false.
     package func resume() {
         guard isPaused else { return }
         isPaused = false
@@ -137,7 +138,7 @@ package final class BinlogReader: ChannelHandler {
         ended?(how)
     }
 
-    /// Stops; `ended` is not called any more.
+    /// Stops reading. `ended` is not called afterwards.
     package func close() {
         isClosed = true
         ended = nil

@@ -2,17 +2,17 @@ package import ClusterModel
 package import EventLoop
 package import MySQLProtocol
 
-/// Hears what a relayed dump gives.
+/// Receives the packets of a relayed binlog dump.
 package protocol BinlogRelayOwner: AnyObject {
-    /// A piece of a packet's payload; false asks for a pause, until `resume()`.
+    /// Receives a piece of a packet's payload. Returns false to pause until `resume()`.
     func relayed(_ piece: PayloadPiece) -> Bool
-    /// That transaction is next; false: it must not go on yet, until `resume()`.
+    /// Called before each transaction. Returns false to hold the transaction back until `resume()`.
     func mayBegin(_ transaction: GTID) -> Bool
-    /// Nothing follows; nil: the database ended it.
+    /// Called when the dump ends. The error is nil if the database ended it.
     func relayEnded(_ error: DatabaseError?)
 }
 
-/// Has a database send its binlog to somebody else's replica, as that asked for it: packets go through as they are.
+/// Relays a database's binlog to an external replica, using the replica's own dump request. Packets are forwarded unmodified.
 package final class BinlogRelay: ChannelHandler {
     private static let wholeBytesMax = 64 << 10
 
@@ -24,16 +24,16 @@ package final class BinlogRelay: ChannelHandler {
     private var isRegistered = false
     private var isPaused = false
     private var isDelivering = false
-    /// What must not go on yet.
+    /// The event that is held back until `resume()`.
     private var held: [UInt8]?
     private var filter = DumpFilter()
     private var isDropping = false
-    /// The text of the statement whose rows are next.
-    private var note: [UInt8]?
+    /// The annotation event with the text of the statement whose row events follow.
+    private var annotation: [UInt8]?
 
     /// - Parameters:
-    ///   - target: the replica's own account: the database decides whether it may.
-    ///   - registration, dump: its commands, whole payloads; who only reads registers nothing.
+    ///   - target: uses the replica's own account, so the database checks its privileges.
+    ///   - registration, dump: the replica's commands as complete payloads. A client that only reads the binlog sends no registration.
     package init(
         _ loop: EventLoop, _ target: DatabaseTarget, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8],
         for owner: any BinlogRelayOwner
@@ -64,13 +64,13 @@ package final class BinlogRelay: ChannelHandler {
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, channel != nil, try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax, { take($0) }) != nil {}
+            while !isPaused, channel != nil, try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax, { process($0) }) != nil {}
         } catch {
             end(.malformed)
         }
     }
 
-    private func take(_ piece: PayloadPiece) {
+    private func process(_ piece: PayloadPiece) {
         guard isRegistered else { return registered(piece.bytes) }
         if piece.isFirst, let next = DumpFilter.transaction(in: piece.bytes), !(owner?.mayBegin(next) ?? false) {
             held = [UInt8](piece.bytes)
@@ -79,23 +79,23 @@ package final class BinlogRelay: ChannelHandler {
         if piece.isFirst {
             switch filter.judge(piece.bytes) {
             case .send: isDropping = false
-            case .drop: (isDropping, note) = (true, nil)
+            case .drop: (isDropping, annotation) = (true, nil)
             case .hold:
-                // Its statement's text; a long one goes as it comes.
+                // The event carries the statement's text. A long one is forwarded as it arrives.
                 isDropping = false
-                if piece.isLast { return note = [UInt8](piece.bytes) }
+                if piece.isLast { return annotation = [UInt8](piece.bytes) }
             }
         }
         if isDropping { return }
-        if let text = note {
-            note = nil
-            _ = pass(text)
+        if let text = annotation {
+            annotation = nil
+            _ = forward(text)
         }
         if !(owner?.relayed(piece) ?? false) { pause() }
     }
 
-    /// A whole payload that was held.
-    private func pass(_ event: [UInt8]) -> Bool {
+    /// Forwards a complete payload that was held back.
+    private func forward(_ event: [UInt8]) -> Bool {
         event.withUnsafeBytes { owner?.relayed(PayloadPiece(bytes: $0, packetBytes: $0.count, isFirst: true, isLast: true)) ?? false }
     }
 
@@ -119,7 +119,7 @@ package final class BinlogRelay: ChannelHandler {
         isPaused = false
         if let event = held {
             held = nil
-            guard pass(event) else { return pause() }
+            guard forward(event) else { return pause() }
         }
         deliver()
         if !isPaused { channel?.resumeReading() }

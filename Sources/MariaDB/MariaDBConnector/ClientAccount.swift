@@ -1,26 +1,27 @@
 import EventLoop
 
-/// Which accounts a client may log in with.
+/// Decides which accounts a client may log in with.
 enum ClientAccount {
-    /// By these the server asks who the node is, which the client is not.
+    /// These plugins authenticate the node's process instead of the client.
     private static let pluginsThatTrustTheNode = ["unix_socket", "auth_socket", "gssapi", "named_pipe"]
 
     static let notForClients = DatabaseError(
-        number: 1045, state: "28000", message: Array("this account is not for clients: no password proves it, or it is the node's own".utf8))
+        number: 1045, state: "28000",
+        message: Array("this account is not for clients: it allows login without a password, or is reserved for the node".utf8))
 
-    private static let notFromThere = DatabaseError(
+    private static let localOnly = DatabaseError(
         number: 1045, state: "28000",
         message: Array(
-            "this account is for clients of the node's own machine; another one needs a host like '10.0.0.%' (and a server without skip_name_resolve)"
+            "this account is for local clients only; a remote client needs a host like '10.0.0.%' (and a server without skip_name_resolve)"
                 .utf8))
 
-    /// libmariadb logs in as the system's user for an empty name, and reads no further than a NUL byte.
+    /// Rejects an empty name, which libmariadb replaces with the system user, and NUL bytes, at which libmariadb truncates.
     static func isWritten(_ account: DatabaseAccount) -> Bool {
         !account.user.isEmpty && !account.user.utf8.contains(0) && !account.password.utf8.contains(0)
     }
 
-    /// Asks the server who is logged in, since it takes a name in quotes for the one without; then `question`. `done` hears why a client may not be that,
-    /// or what the server said against the question.
+    /// Checks the account that the server authenticated (it strips quotes from a user name), then runs the statement `question`. `done`
+    /// receives a failure if clients may not use the account, and otherwise the error of `question`, if any.
     static func check(
         _ connection: MariaDBConnection, asking question: String?, isNodesUser: Bool,
         done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
@@ -29,18 +30,18 @@ enum ClientAccount {
         connection.query("SELECT CURRENT_USER()") { if case .success(let found) = $0 { user = found.first } }
         connection.query("SHOW CREATE USER") { result in
             switch result {
-            case .failure(let error) where error.number == mustSetPassword && isProvenByNode(connection.target.account):
+            case .failure(let error) where error.number == mustSetPassword && isVerifiedByNode(connection.target.account):
                 connection.isExpired = true
-                // It may do nothing else.
+                // An account with an expired password may only change that password.
                 done(.success(question.map { _ in error }))
             case .failure(let error): done(.failure(error))
             case .success(let found):
                 guard let user, let definition = found.first else { return done(.failure(notForClients)) }
-                // No proof is noted, so the connection stays this client's alone.
-                if isNodesUser, isTrusting(definition) { return ask(question, connection, done) }
-                guard !isReserved(user), !isTrusting(definition) else { return done(.failure(notForClients)) }
-                // A server that looks no names up takes whoever comes by its socket for local.
-                if connection.target.account.host != nil, user.hasSuffix("@localhost") { return done(.failure(notFromThere)) }
+                // No password hash is recorded, so the connection is never shared with other clients.
+                if isNodesUser, trustsNodeProcess(definition) { return ask(question, connection, done) }
+                guard !isReserved(user), !trustsNodeProcess(definition) else { return done(.failure(notForClients)) }
+                // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
+                if connection.target.account.host != nil, user.hasSuffix("@localhost") { return done(.failure(localOnly)) }
                 connection.isByPasswordAlone = isByPasswordAlone(definition)
                 connection.noteProof(by: definition)
                 connection.provenHash = NativePassword.publicKey(in: definition, plugin: connection.relayed?.plugin)
@@ -49,11 +50,11 @@ enum ClientAccount {
         }
     }
 
-    /// ER_MUST_CHANGE_PASSWORD: the server runs nothing else until that is done.
+    /// ER_MUST_CHANGE_PASSWORD. The server runs no other statement until the password is changed.
     private static let mustSetPassword = 1820
 
-    /// Its client has shown the password of an account that is no other's.
-    private static func isProvenByNode(_ account: DatabaseAccount) -> Bool { account.passwordHash != nil && !isReserved(account.user + "@") }
+    /// Whether the node has verified the client's password for an account that is not reserved.
+    private static func isVerifiedByNode(_ account: DatabaseAccount) -> Bool { account.passwordHash != nil && !isReserved(account.user + "@") }
 
     private static func ask(
         _ question: String?, _ connection: MariaDBConnection, _ done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
@@ -67,13 +68,13 @@ enum ClientAccount {
         }
     }
 
-    /// What else decides comes behind the password: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
+    /// Any other condition follows the quoted password hash: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
     private static func isByPasswordAlone(_ definition: String) -> Bool { definition.hasSuffix("'") && !definition.contains("REQUIRE") }
 
     private static func isReserved(_ account: String) -> Bool { account.hasPrefix("root@") || account.hasPrefix("ddbnode_") }
 
-    /// `CREATE USER … IDENTIFIED VIA plugin USING '…' OR plugin`
-    private static func isTrusting(_ definition: String) -> Bool {
+    /// Looks for one of `pluginsThatTrustTheNode` in `CREATE USER … IDENTIFIED VIA plugin USING '…' OR plugin`.
+    private static func trustsNodeProcess(_ definition: String) -> Bool {
         let words = definition.lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" }
         return zip(words, words.dropFirst()).contains { ["via", "or"].contains($0) && pluginsThatTrustTheNode.contains(String($1)) }
     }

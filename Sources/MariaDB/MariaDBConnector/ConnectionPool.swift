@@ -1,19 +1,19 @@
 package import EventLoop
 
-/// Connections to the node's database, shared by the sessions that keep no state in them.
+/// A pool of connections to the node's database, shared by sessions that keep no state in them.
 ///
-/// Connections of all accounts, and of other loops' pools, count against one limit, of which none takes all: see `PoolBudget` and `PoolShares`. While the
-/// database is down callers wait, and the pool tries again with a growing pause.
+/// The connections of all accounts and all event loops count against one limit, and no account or loop can exhaust it: see `PoolBudget` and
+/// `PoolShares`. While the database is down, callers wait and the pool retries with exponential backoff.
 package final class ConnectionPool {
     let loop: EventLoop
     private let killing: Killing
     package var limits: PoolLimits { didSet { budget.connectionsMax = limits.connectionsMax } }
     package let budget: PoolBudget
-    /// Its number there.
+    /// This pool's index in `budget`.
     var number = 0
-    /// Others know that callers wait here.
-    private var isLackingHere = false
-    /// How a connection is opened; nil while the database is known to be down. The account in it is the default one.
+    /// Whether this pool has reported to `budget` that its callers are waiting.
+    private var hasBlockedWaiters = false
+    /// The connection parameters, including the default account. Nil while the database is known to be down.
     var target: DatabaseTarget?
     private var idle = IdleConnections()
     private var queue = PoolQueue() { didSet { countWaiters() } }
@@ -24,21 +24,21 @@ package final class ConnectionPool {
     let retry: RetryPause
     var isClosed = false
     private let rights: RightsAge
-    /// As it was when this pool last looked.
+    /// The privilege generation when this pool last checked it.
     var rightsAge: UInt64
-    /// Accounts' rights changed: no connection that is shared now is to serve another statement.
+    /// Called when privileges have changed. Connections that are currently shared must not run further statements.
     package var retired: (() -> Void)?
-    /// Callers wait, here or on another loop, and no idle connection can make room: whoever holds one that it can do without gives it back.
+    /// Called when callers on any loop are waiting and no idle connection can be closed for them. Holders should release what they can.
     package var lacking: (() -> Void)?
-    /// Connections that callers hold, on all loops.
+    /// The number of connections that callers hold, on all loops.
     package var inUse: Int { budget.inUse }
     package var waiting: Int { queue.count }
-    /// Somebody waits for a connection, on whatever loop, for want of a place.
-    package var isLacking: Bool { isLackingHere || budget.needsPlace(besides: number) }
+    /// Whether a caller on any loop is waiting for a free connection slot.
+    package var isLacking: Bool { hasBlockedWaiters || budget.needsPlace(besides: number) }
 
     /// - Parameters:
-    ///   - budget: shared with the pools of other loops; nil: it has all connections for itself.
-    ///   - rights: likewise.
+    ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
+    ///   - rights: the privilege generation, also shared with the other pools.
     package init(_ loop: EventLoop, limits: PoolLimits, budget: PoolBudget? = nil, rights: RightsAge = RightsAge()) {
         self.loop = loop
         self.limits = limits
@@ -47,7 +47,7 @@ package final class ConnectionPool {
         rightsAge = rights.value
         killing = Killing(loop)
         retry = RetryPause(loop)
-        number = self.budget.join(look: loop.callback { [weak self] in self?.lookAgain() })
+        number = self.budget.join(look: loop.callback { [weak self] in self?.wakeUp() })
         trimLater()
     }
 
@@ -57,8 +57,8 @@ package final class ConnectionPool {
         countedWaiters = queue.count
     }
 
-    /// Follows the database: a target when it is up, nil when it is down. Idle connections to what was before are closed.
-    /// - Parameter administrator: who may end what any account runs; nil: the target's account, whose own connections are the only ones.
+    /// Sets the target when the database is up, or nil when it is down, and closes the idle connections.
+    /// - Parameter administrator: an account that may kill any connection. Pass nil if all connections use the target's account.
     package func use(_ target: DatabaseTarget?, administrator: DatabaseAccount? = nil) {
         self.target = target
         var killer = target
@@ -69,13 +69,13 @@ package final class ConnectionPool {
         openForWaiters()
     }
 
-    /// What accounts may do may have changed: nobody is given a connection any more that was opened before. Those that are held end with their holders.
+    /// Invalidates all open connections because privileges may have changed. Connections in use are closed when they are released.
     package func rightsChanged() {
         rights.changed()
         noticeRights()
     }
 
-    /// They may have changed by a statement of another loop.
+    /// Checks whether privileges have changed, possibly through a statement on another loop.
     package func noticeRights() {
         let age = rights.value
         guard age != rightsAge else { return }
@@ -85,10 +85,10 @@ package final class ConnectionPool {
         openForWaiters()
     }
 
-    // MARK: Taking and giving back
+    // MARK: Acquiring and releasing
 
-    /// Gives an idle connection of `account` (nil: the default one), the one of number `preferred` if that is idle, else one whose database is `database`;
-    /// or opens one; or waits. `done` may be called before this returns; then the ticket means nothing any more.
+    /// Provides an idle connection of `account` (nil for the default account), preferably the one with ID `preferred`, then one that is in
+    /// `database`. Otherwise opens one or waits. If `done` is called before this method returns, the ticket is void.
     package func acquire(
         account: DatabaseAccount?, database: [UInt8]?, preferred: UInt?,
         done: @escaping (Result<MariaDBConnection, PoolError>) -> Void
@@ -99,7 +99,7 @@ package final class ConnectionPool {
         }
         noticeRights()
         if queue.isEmpty || queue.opening == 0, let wanted = account ?? target?.account, mayTake(wanted),
-            let connection = takeIdle(wanted, database, preferred)
+            let connection = removeIdle(wanted, database, preferred)
         {
             use(connection)
             done(.success(connection))
@@ -121,52 +121,53 @@ package final class ConnectionPool {
         return PoolTicket(number: lastTicket)
     }
 
-    /// Stops waiting; `done` is not called.
+    /// Cancels the wait without calling its `done`.
     package func cancel(_ ticket: PoolTicket) {
         guard let waiter = queue.remove(ticket) else { return }
         loop.cancel(waiter.timer)
-        if isLackingHere { openForWaiters() }
+        if hasBlockedWaiters { openForWaiters() }
     }
 
-    /// A connection of that account (nil: the default one) ran something in the database within the last second: so it is there, and may be entered.
+    /// Whether a connection of `account` (nil for the default) used `database` in the last second, which shows that it exists and is
+    /// accessible.
     package func wasLately(in database: [UInt8], _ account: DatabaseAccount?) -> Bool {
         noticeRights()
-        let sinceMs = max(EventLoop.nowMs() - Self.latelyMs, droppedMs)
+        let sinceMs = max(EventLoop.nowMs() - Self.recentMs, droppedMs)
         return (account ?? target?.account).map { idle.has($0, in: database, sinceMs: sinceMs) } ?? false
     }
 
-    private static let latelyMs = 1000
+    private static let recentMs = 1000
 
-    /// Some database may be gone.
+    /// Records that a database may have been dropped.
     package func databaseDropped() { droppedMs = EventLoop.nowMs() }
 
-    /// Makes a connection that its session keeps as new as one that is opened now.
+    /// Resets a connection that its session keeps to the state of a newly opened one.
     package func renew(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         connection.target.setup = target?.setup ?? connection.target.setup
         connection.target.account.options.sqlMode = nil
         connection.renew(done: done)
     }
 
-    /// Gives a connection back that keeps no state of a session.
-    package func release(_ connection: MariaDBConnection) { take(connection) }
+    /// Returns a connection to the pool. The connection must hold no session state.
+    package func release(_ connection: MariaDBConnection) { addToPool(connection) }
 
-    /// It was opened for the database, the role and the accounts' rights as they are.
+    /// Whether the connection was opened for the current endpoint, node role and privilege generation.
     package func isCurrent(_ connection: MariaDBConnection) -> Bool {
         connection.isOpen && connection.rightsAge == rightsAge && connection.target.endpoint == target?.endpoint
             && connection.target.setup == target?.setup
     }
 
-    /// - Parameter isNew: it was opened for who waits here, whoever else waits by now.
-    private func take(_ connection: MariaDBConnection, isNew: Bool = false) {
+    /// - Parameter isNew: the connection was just opened for a waiter of this pool, which gets it even if other pools are waiting by now.
+    private func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
         noticeRights()
         unuse(connection)
-        // The role may have changed since it was opened, and with it what it was set up for.
+        // The node's role, and with it the setup statements, may have changed since the connection was opened.
         guard connection.isIdle, !isClosed, isCurrent(connection), let target else {
             close(connection)
             return openForWaiters()
         }
-        if let waiter = queue.waiters.first(where: { suits(connection, $0, target) }), isNew || mayTake(connection.target.account) {
-            // One that came before needs a connection of its own.
+        if let waiter = queue.waiters.first(where: { matches(connection, $0, target) }), isNew || mayTake(connection.target.account) {
+            // An earlier login request needs this slot for a connection of its own.
             guard proofs.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true || budget.free > 1 else {
                 close(connection)
                 return openForWaiters()
@@ -185,21 +186,21 @@ package final class ConnectionPool {
         }
     }
 
-    /// Gives a connection back that can't be used again: it is closed.
+    /// Closes a connection that cannot be reused and frees its slot.
     package func discard(_ connection: MariaDBConnection) {
         unuse(connection)
         close(connection)
         openForWaiters()
     }
 
-    /// Leaves a connection to its statement, whose end nobody waits for: another may be opened in its place. It is the caller's to close.
+    /// Frees the slot of a connection whose statement no client waits for, without closing it. The caller must close the connection.
     package func letGo(_ connection: MariaDBConnection) {
         unuse(connection)
         budget.leavePlace()
         openForWaiters()
     }
 
-    /// A session is over: what it may have left in idle connections, as a lock that a function took, goes now and not with their next use.
+    /// Resets the tainted idle connections of a session that has ended, so that leftovers, such as a function's lock, are released now.
     package func renewIdle(leftBy session: UInt64) {
         for connection in idle.takeAll(where: { connection, _ in connection.isTainted && connection.lastUser == session }) {
             connection.lostWhileIdle = nil
@@ -212,14 +213,14 @@ package final class ConnectionPool {
         idle.leave(by: session)
     }
 
-    private func takeIdle(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?) -> MariaDBConnection? {
+    private func removeIdle(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?) -> MariaDBConnection? {
         let connection = idle.take(account, database, preferred, sparing: budget.hasPlace)
         connection?.lostWhileIdle = nil
         return connection
     }
 
-    /// A caller outside of any database can't leave the one that a connection is in.
-    private func suits(_ connection: MariaDBConnection, _ waiter: PoolWaiter, _ target: DatabaseTarget) -> Bool {
+    /// A connection cannot leave its default database, so a caller without a database needs a connection without one.
+    private func matches(_ connection: MariaDBConnection, _ waiter: PoolWaiter, _ target: DatabaseTarget) -> Bool {
         (waiter.account ?? target.account) == connection.target.account && (waiter.database != nil || connection.database == nil)
     }
 
@@ -231,19 +232,19 @@ package final class ConnectionPool {
         waiter.done(.success(connection))
     }
 
-    /// Ends that wait with the error that tells what was lacking.
+    /// Fails a waiting request with an error that names the cause of the wait.
     package func waitedTooLong(_ ticket: PoolTicket) {
         let error = target == nil || retry.error != nil ? PoolError.databaseDown(retry.error) : .exhausted(connectionsMax: limits.connectionsMax)
         if let waiter = queue.remove(ticket) {
             loop.cancel(waiter.timer)
-            defer { if isLackingHere { openForWaiters() } }
+            defer { if hasBlockedWaiters { openForWaiters() } }
             guard case .exhausted = error, let account = waiter.account, budget.free > 0, !budget.isFree(want(account)) else {
                 return waiter.done(.failure(error))
             }
             waiter.done(.failure(.accountFull(connections: budget.share(of: account.owner), of: limits.connectionsMax)))
         } else if let index = proofs.firstIndex(where: { $0.ticket == ticket }) {
             let proof = proofs.remove(at: index)
-            if isLackingHere { openForWaiters() }
+            if hasBlockedWaiters { openForWaiters() }
             proof.done(.failure(error))
         }
     }
@@ -260,45 +261,45 @@ package final class ConnectionPool {
 
     // MARK: Opening
 
-    /// Something became free, or another loop's callers need an idle connection's place.
-    private func lookAgain() {
+    /// Called when a slot has become free, or when another loop's callers need the slot of an idle connection.
+    private func wakeUp() {
         budget.looks(number)
         if budget.needsPlace(besides: number) { if let oldest = idle.takeOldest() { close(oldest) } else { lacking?() } }
         openForWaiters()
     }
 
     func openForWaiters() {
-        // Nobody is given an old one.
+        // Drop connections with stale privileges before any is handed out.
         noticeRights()
-        var lacks = openWhatMay()
-        while !lacks.isEmpty, budget.note(lacks, of: number) { lacks = openWhatMay() }
-        if lacks.isEmpty, isLackingHere { _ = budget.note([], of: number) }
-        isLackingHere = !lacks.isEmpty
-        if isLackingHere { lacking?() }
+        var lacks = serveWaiters()
+        while !lacks.isEmpty, budget.note(lacks, of: number) { lacks = serveWaiters() }
+        if lacks.isEmpty, hasBlockedWaiters { _ = budget.note([], of: number) }
+        hasBlockedWaiters = !lacks.isEmpty
+        if hasBlockedWaiters { lacking?() }
     }
 
-    /// Gives what is lacking for those who wait on.
-    private func openWhatMay() -> [PoolPlaces.Want] {
+    /// Serves as many waiters as possible and returns the needs of the remaining ones.
+    private func serveWaiters() -> [PoolPlaces.Want] {
         guard let target, !isClosed else { return [] }
-        // An attempt may fail at once, and then the pause counts.
+        // An attempt can fail synchronously and start the backoff.
         while !retry.isOn {
-            // A database that could not be reached is asked by one attempt, not by one for each who waits.
+            // Probe an unreachable database with a single attempt instead of one per waiter.
             let isTrying = retry.error != nil && queue.opening > 0
             let (waiter, lacking) = isTrying ? (nil, []) : queue.next(target.account, mayTake: mayTake, hasFree: { budget.free > 0 })
             let login = PoolPlaces.Want(account: nil)
             let proof = proofs.first.flatMap { budget.mayTake(login, number) ? $0 : nil }
-            // Whoever came first.
+            // Logins and waiters are served in order of arrival.
             if let proof, waiter.map({ proof.ticket.number < $0.ticket.number }) ?? true {
-                guard makeRoom() else { return [login] }
+                guard acquireSlotEvictingIdle() else { return [login] }
                 proofs.removeFirst()
                 prove(proof, target)
             } else if let waiter {
                 let account = waiter.account ?? target.account
-                // It was left idle for another loop, which needs it no more.
-                if let connection = takeIdle(account, waiter.database, nil) {
+                // This connection was left idle for another loop, which no longer needs its slot.
+                if let connection = removeIdle(account, waiter.database, nil) {
                     hand(connection, to: waiter)
                 } else {
-                    guard makeRoom() else { return [want(account)] }
+                    guard acquireSlotEvictingIdle() else { return [want(account)] }
                     open(account, target)
                 }
             } else {
@@ -308,8 +309,8 @@ package final class ConnectionPool {
         return []
     }
 
-    /// Takes a place for a new connection. Idle ones of other accounts make room.
-    private func makeRoom() -> Bool {
+    /// Acquires a slot for a new connection, closing idle connections if necessary.
+    private func acquireSlotEvictingIdle() -> Bool {
         while !budget.takePlace() {
             guard let oldest = idle.takeOldest() else { return false }
             close(oldest)
@@ -340,7 +341,7 @@ package final class ConnectionPool {
             connection.rightsAge = age
             retry.reached()
             use(connection)
-            take(connection, isNew: true)
+            addToPool(connection, isNew: true)
         case .failure(let error) where error.isUnreachable: retryLater(error)
         case .failure(let error):
             if let waiter = queue.removeFirst(where: { ($0.account ?? target?.account) == account }) {
@@ -353,14 +354,14 @@ package final class ConnectionPool {
 
     func retryLater(_ error: DatabaseError) { retry.failed(error) { [weak self] in self?.openForWaiters() } }
 
-    // MARK: Killing
+    // MARK: Killing statements
 
-    /// Ends what a connection runs, from a connection of its own; nobody waits for it.
+    /// Sends `KILL` for a connection over a separate connection, without waiting for the result.
     package func kill(_ connectionID: UInt) { killing.kill(connectionID) }
 
-    // MARK: Ending
+    // MARK: Closing
 
-    /// - Parameter account: nil: all.
+    /// Closes the idle connections of `account`, or all of them if it is nil.
     func closeIdle(of account: DatabaseAccount? = nil) {
         for connection in idle.takeAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
     }
@@ -374,7 +375,7 @@ package final class ConnectionPool {
         }
     }
 
-    /// Closes what is idle and turns everybody away; what callers hold they give back.
+    /// Closes the idle connections and fails all waiters. Callers must still release the connections that they hold.
     package func close() {
         isClosed = true
         closeIdle()

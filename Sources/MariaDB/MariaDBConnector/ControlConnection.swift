@@ -1,7 +1,7 @@
 import DequeModule
 package import EventLoop
 
-/// The node's own connection to its database: small statements, one after another, over a connection that is opened when needed.
+/// The node's own connection to its database. Runs small statements one at a time and connects on demand.
 package final class ControlConnection {
     private struct Request {
         let sql: String
@@ -10,20 +10,20 @@ package final class ControlConnection {
 
     private static let requestsMax = 1000
     private static let overloaded = DatabaseError(
-        number: 1040, state: "08004", message: Array("too many of the node's own statements wait for its database".utf8))
+        number: 1040, state: "08004", message: Array("too many internal statements are queued for the node's database".utf8))
 
     private let loop: EventLoop
     private var target: DatabaseTarget?
     private var connection: MariaDBConnection?
     private var requests: Deque<Request> = []
     private var busy = false
-    /// Others that follow the database with it, each with its own connection.
+    /// Other control connections that receive every change of target from this one.
     package var besides: [ControlConnection] = []
     private var opening: Opening?
 
     package init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Follows the database; what waits for the one before fails.
+    /// Switches to a new target and fails the requests queued for the previous one.
     package func use(_ target: DatabaseTarget?) {
         self.target = target
         opening?.cancel()
@@ -37,7 +37,7 @@ package final class ControlConnection {
         for other in besides { other.use(target) }
     }
 
-    /// Runs `sql` after those asked for before; fails at once while the database is down.
+    /// Queues `sql` behind the earlier requests. Fails immediately while the database is down.
     package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         guard target != nil else { return done(.failure(.closed)) }
         guard requests.count < Self.requestsMax else { return done(.failure(Self.overloaded)) }
@@ -45,7 +45,7 @@ package final class ControlConnection {
         next()
     }
 
-    /// Runs all of them in order, until one fails.
+    /// Runs the statements in order and stops at the first failure.
     package func queries(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) { run(statements[...], done) }
 
     private func run(_ statements: ArraySlice<String>, _ done: @escaping (Result<Void, DatabaseError>) -> Void) {

@@ -1,11 +1,11 @@
 import CMariaDB
 import MySQLProtocol
 
-/// An error as MariaDB or libmariadb names it.
+/// An error reported by MariaDB or libmariadb.
 package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible {
-    /// MariaDB's error number; 2000 to 2999 are libmariadb's own.
+    /// The MariaDB error number. 2000 to 2999 are client errors from libmariadb.
     package let number: UInt32
-    /// Five characters.
+    /// The five-character SQLSTATE.
     package let state: String
     package let message: [UInt8]
 
@@ -20,7 +20,7 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
             number: mysql_errno(mysql), state: String(cString: mysql_sqlstate(mysql)), message: Array(String(cString: mysql_error(mysql)).utf8))
     }
 
-    /// The server itself said so.
+    /// Creates an error from the server's ERR packet.
     init(_ packet: ERRPacket) { self.init(number: UInt32(packet.code), state: packet.state, message: packet.bytes) }
 
     private init(_ number: Int32, _ message: String) { self.init(number: UInt32(number), state: "HY000", message: Array(message.utf8)) }
@@ -28,18 +28,18 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     static let cannotConnect = UInt32(CR_CONN_HOST_ERROR)
     package static let closed = DatabaseError(CR_SERVER_GONE_ERROR, "the database connection is closed")
     static let lost = DatabaseError(CR_SERVER_LOST, "the database closed the connection during the statement")
-    static let malformed = DatabaseError(CR_MALFORMED_PACKET, "the database sent what is no reply")
+    static let malformed = DatabaseError(CR_MALFORMED_PACKET, "the database sent a malformed reply")
     static let connectTimedOut = DatabaseError(CR_CONN_HOST_ERROR, "the database did not answer the login in time")
     static let outOfMemory = DatabaseError(CR_OUT_OF_MEMORY, "out of memory")
-    static let tooOld = DatabaseError(CR_VERSION_ERROR, "the server does not tell how a result set ended; MariaDB 10.2 or later does")
+    static let tooOld = DatabaseError(CR_VERSION_ERROR, "the server lacks CLIENT_DEPRECATE_EOF; use MariaDB 10.2 or later")
     static let encrypted = DatabaseError(
-        CR_SSL_CONNECTION_ERROR, "the server wants TLS, which connections to the database don't speak; let this account log in without")
+        CR_SSL_CONNECTION_ERROR, "the server requires TLS, which this connection does not support; allow the account to log in without TLS")
 
     /// ER_STMT_HAS_NO_OPEN_CURSOR
     package static func noCursor(_ statement: UInt32) -> DatabaseError { DatabaseError(1421, "The statement (\(statement)) has no open cursor.") }
 
-    /// ER_NET_READ_ERROR: no word on the database.
-    static let clientGone = DatabaseError(1158, "the client did not go on with its login")
+    /// ER_NET_READ_ERROR, which implies nothing about the database's health.
+    static let clientGone = DatabaseError(1158, "the client did not complete its login")
 
     /// ER_CONNECTION_KILLED
     static let cannotRepeat = DatabaseError(1927, "this account's login can't be repeated by the node; connect again")
@@ -48,22 +48,22 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     static func unreachable(_ path: String, _ why: String) -> DatabaseError {
         DatabaseError(CR_CONNECTION_ERROR, "can't connect to the database's socket \(path): \(why)")
     }
-    static func notEncrypted(_ why: String) -> DatabaseError { DatabaseError(CR_SSL_CONNECTION_ERROR, "no TLS with the database: \(why)") }
+    static func notEncrypted(_ why: String) -> DatabaseError { DatabaseError(CR_SSL_CONNECTION_ERROR, "TLS with the database failed: \(why)") }
     static func notWatched(_ why: String) -> DatabaseError { DatabaseError(CR_SOCKET_CREATE_ERROR, why) }
 
-    /// Whether the connection is gone, so that the fate of a statement under way is not known.
+    /// Whether the connection was lost, so that the outcome of a statement in flight is unknown.
     package var lostConnection: Bool {
         number == UInt32(CR_SERVER_GONE_ERROR) || number == UInt32(CR_SERVER_LOST) || number == UInt32(CR_SERVER_LOST_EXTENDED)
             || number == UInt32(CR_MALFORMED_PACKET)
             || number == 1927 || number == 1053
     }
 
-    /// The account is right, and has as many connections as its own limits allow (ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED).
+    /// Whether the account is valid but has reached its own connection limit (ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED).
     package var isAccountsLimit: Bool { number == 1203 || number == 1226 }
 
-    /// No word of the server's on the account: it can't be reached, has too many connections (1040), or is shutting down (1053).
+    /// Whether the cause is the server and not the account: it is unreachable, has too many connections (1040) or is shutting down (1053).
     ///
-    /// That there is no TLS for one account says nothing of others.
+    /// TLS errors are excluded because a failure for one account says nothing about the others.
     var isUnreachable: Bool { (2000..<3000).contains(number) && number != CR_SSL_CONNECTION_ERROR || number == 1040 || number == 1053 || wasKilled }
 
     /// ER_QUERY_INTERRUPTED or ER_CONNECTION_KILLED from the server, which says nothing about the account or its password.

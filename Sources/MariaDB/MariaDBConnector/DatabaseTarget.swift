@@ -4,15 +4,15 @@ package import EventLoop
 /// The account a connection logs in with.
 package struct DatabaseAccount: Hashable, Sendable {
     package let user: String
-    /// Empty where its hash is all that is known.
+    /// Empty if only the password's hash is known.
     package let password: String
-    /// SHA-1 of the password: it logs in as well, where the account has `mysql_native_password`. Kept in memory alone.
+    /// The SHA-1 of the password, which suffices to log in to a `mysql_native_password` account. Stored only in memory.
     package var passwordHash: [UInt8]? { secret?.bytes }
     private var secret: WipedBytes?
-    /// Where its client is, for accounts that may come from there alone; nil: on this machine.
+    /// The client's address, for accounts that are restricted by host. Nil for a client on this machine.
     package var host: String?
     package internal(set) var options: LoginOptions
-    /// The account may log in by TLS alone: what its client has agreed on with the node, and the server is to see. Nil for all others.
+    /// For an account that requires TLS, the parameters that the client negotiated with the node and the server must see. Otherwise nil.
     package var agreement: TransportAgreement?
 
     package init(user: String, password: String, host: String? = nil, options: LoginOptions = LoginOptions()) {
@@ -24,7 +24,7 @@ package struct DatabaseAccount: Hashable, Sendable {
         secret = WipedBytes(passwordHash)
     }
 
-    /// The same, which logs in by that hash.
+    /// Returns a copy that logs in with the given hash.
     package func with(passwordHash: [UInt8]) -> DatabaseAccount {
         var account = DatabaseAccount(user: user, passwordHash: passwordHash, host: host, options: options)
         account.agreement = agreement
@@ -37,28 +37,28 @@ package struct DatabaseAccount: Hashable, Sendable {
         return account
     }
 
-    /// Whose connections they are, however each of them began.
+    /// The account without its login options, which is the key for per-account connection counts.
     var owner: DatabaseAccount { options.isUsual ? self : with(LoginOptions()) }
 }
 
-/// What a client may choose for its connection when it logs in, as it holds until the end.
+/// The options that a client chooses at login for the lifetime of its connection.
 package struct LoginOptions: Hashable, Sendable {
-    /// A change tells how many rows it found, and not how many it changed (CLIENT_FOUND_ROWS).
+    /// Statements report the rows matched instead of the rows changed (CLIENT_FOUND_ROWS).
     package var countsFoundRows = false
-    /// It hands over the files that LOAD DATA LOCAL reads.
+    /// The client sends files for LOAD DATA LOCAL.
     package var sendsFiles = false
-    /// Between a function's name and its bracket may be blanks (CLIENT_IGNORE_SPACE).
+    /// Spaces are allowed between a function name and its parenthesis (CLIENT_IGNORE_SPACE).
     package var ignoresSpace = false
-    /// The collation that it begins with, which names the character set, too; nil: utf8mb4's usual one.
+    /// The initial collation, which also implies the character set. Nil for utf8mb4's default collation.
     package var collation: String?
-    /// What it began with, where the server's sessions begin with another one by now.
+    /// The session's initial `sql_mode`, set only if the server's default has changed since.
     package var sqlMode: String?
 
     package init(countsFoundRows: Bool = false, sendsFiles: Bool = false, collation: String? = nil) {
         (self.countsFoundRows, self.sendsFiles, self.collation) = (countsFoundRows, sendsFiles, collation)
     }
 
-    /// - Parameter collationNumber: as clients tell it in their login; an unknown one is left out, as servers do.
+    /// - Parameter collationNumber: the ID from the client's handshake. An unknown ID is ignored, as the server would ignore it.
     package init(countsFoundRows: Bool, sendsFiles: Bool, collationNumber: UInt8) {
         let found = Int32(collationNumber) == Self.usualCollation ? nil : mariadb_get_charset_by_nr(UInt32(collationNumber))
         self.init(countsFoundRows: countsFoundRows, sendsFiles: sendsFiles, collation: found.map { String(cString: $0.pointee.name) })
@@ -69,7 +69,7 @@ package struct LoginOptions: Hashable, Sendable {
 
     package var isUsual: Bool { !countsFoundRows && !sendsFiles && collation == nil && sqlMode == nil && !ignoresSpace }
 
-    /// `latin1` of `latin1_swedish_ci`.
+    /// The character set of the collation, such as `latin1` for `latin1_swedish_ci`.
     package var charset: String? { collation.map { String($0.prefix { $0 != "_" }) } }
 
     var setup: [String] {
@@ -80,7 +80,7 @@ package struct LoginOptions: Hashable, Sendable {
     }
 }
 
-/// Where a MariaDB server is reached.
+/// The address of a MariaDB server.
 package enum DatabaseEndpoint: Hashable, Sendable, CustomStringConvertible {
     case socket(String)
     case tcp(host: String, port: UInt16)
@@ -93,23 +93,23 @@ package enum DatabaseEndpoint: Hashable, Sendable, CustomStringConvertible {
     }
 }
 
-/// All it takes to open one connection.
+/// The parameters needed to open a connection.
 package struct DatabaseTarget: Sendable {
     package var endpoint: DatabaseEndpoint
     package var account: DatabaseAccount
-    /// Statements run once after the login; a failure of one fails the connection.
+    /// Statements that run once after login. If one fails, the connection attempt fails.
     package var setup: [String]
     /// Whether one request may carry several statements.
     package var multiStatements: Bool
     package var connectTimeoutMs: Int
 
-    /// The server believes the node where clients are, and matches their accounts by that.
+    /// Whether the server accepts a PROXY header from the node and matches accounts against the client address in it.
     package var takesProxyHeader = false
 
-    /// For accounts that want their clients' connections encrypted; nil: the server can't be reached so.
+    /// Creates the TLS transport for accounts that require encryption. Nil if the server is not reachable over TLS.
     package var secure: (@Sendable (TransportAgreement) throws(TransportError) -> any Transport)?
 
-    /// Tells the server where the client is, before anything else is said.
+    /// The PROXY header with the client's address, sent before any other data.
     ///
     /// Source: https://www.haproxy.org/download/2.8/doc/proxy-protocol.txt
     var proxyHeader: [UInt8]? {
@@ -118,7 +118,7 @@ package struct DatabaseTarget: Sendable {
         return Array("PROXY TCP\(isIPv6 ? 6 : 4) \(host) \(isIPv6 ? "::1" : "127.0.0.1") 1 3306\r\n".utf8)
     }
 
-    /// What its account's options ask for, too.
+    /// `setup`, followed by the statements that the account's login options require.
     var wholeSetup: [String] { setup + account.options.setup }
 
     package init(

@@ -1,15 +1,15 @@
 import EventLoop
 import MySQLProtocol
 
-/// Files that a statement reads while it runs: its client hands them over.
+/// Forwards a client's file to a running LOAD DATA LOCAL statement.
 extension MariaDBConnection {
-    /// The next bytes of the file that the statement reads; none: it is through.
+    /// Sends the next chunk of the file. An empty chunk marks the end.
     package func send(file bytes: [UInt8]) {
         guard isReadingFile else { return }
         isReadingFile = !bytes.isEmpty
         bytes.withUnsafeBytes { bytes in channel.write { PacketWriter.frame(bytes, sequence: &fileSequence, into: &$0) } }
     }
 
-    /// More of it would only pile up: `drained` tells when it is over.
+    /// Whether the send buffer is full. `drainedAgain` is called when there is room again.
     package var isFull: Bool { channel.isFull }
 }

@@ -1,4 +1,4 @@
-/// A connection that breaks fails every request under way; who waits for them all is told once.
+/// Calls a callback at most once. A broken connection fails every request in flight, but their common caller expects one result.
 final class FirstAnswer {
     private var done: ((Result<SmallResult, DatabaseError>) -> Void)?
 

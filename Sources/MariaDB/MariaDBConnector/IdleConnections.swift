@@ -1,6 +1,6 @@
 import EventLoop
 
-/// A pool's connections that nobody uses, in the order in which they were given back.
+/// A pool's idle connections, in the order in which they were released.
 struct IdleConnections {
     private struct Entry {
         let connection: MariaDBConnection
@@ -22,12 +22,12 @@ struct IdleConnections {
 
     mutating func takeOldest() -> MariaDBConnection? { entries.isEmpty ? nil : entries.removeFirst().connection }
 
-    /// One of `account`: that of number `preferred`, else one that is in `database`, else one that can go there. The most recent first: the others grow old and
-    /// are closed.
-    /// - Parameter sparing: not one that is reserved, unless it is the preferred one.
+    /// Removes and returns a connection of `account`: the one with ID `preferred`, else one in `database`, else one that can switch to it.
+    /// The most recently used one is chosen, so that the others expire.
+    /// - Parameter sparing: skips reserved connections, except the preferred one.
     mutating func take(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?, sparing: Bool) -> MariaDBConnection? {
         let index =
-            // A session that runs statements under two accounts prefers none of the other account's.
+            // A session can run statements under two accounts, so its preferred connection may belong to the other account.
             entries.lastIndex {
                 $0.connection.connectionID == preferred && $0.connection.target.account == account
                     && (database != nil || $0.connection.database == nil)
@@ -42,7 +42,7 @@ struct IdleConnections {
         return index.map { entries.remove(at: $0).connection }
     }
 
-    /// Whoever used them last is gone: what is left in them is nobody's.
+    /// Clears the reservation and the last user of the connections that `session` used last, because that session has ended.
     func leave(by session: UInt64) {
         for entry in entries where entry.connection.lastUser == session { (entry.connection.isReserved, entry.connection.lastUser) = (false, 0) }
     }

@@ -1,9 +1,9 @@
 import EventLoop
 
-/// Ends what connections run that nobody waits for any more, from one connection of its own: however many clients vanish at once, the database
-/// has one connection more.
+/// Kills statements that no client waits for any more. Uses a single connection, however many clients disconnect at once.
 ///
-/// Softly: a hard KILL lets a commit through that waits for other nodes' copies. A soft one ends all else, and leaves that waiting.
+/// A hard KILL would let a commit complete that is still waiting for replication to other nodes. KILL SOFT leaves such a commit waiting and
+/// ends everything else.
 final class Killing {
     private static let waitingMax = 10_000
     private static let retryMs = 500
@@ -11,7 +11,7 @@ final class Killing {
 
     private let loop: EventLoop
     private var target: DatabaseTarget?
-    /// The server's numbers of the connections.
+    /// The server's IDs of the connections to kill.
     private var waiting: [UInt] = []
     private var opening: Opening?
     private var connection: MariaDBConnection?
@@ -20,7 +20,7 @@ final class Killing {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Follows the database: in another one the numbers mean others.
+    /// Sets the target. If the server changes, pending kills are dropped because its connection IDs denote other connections.
     func use(_ target: DatabaseTarget?) {
         let isSame = target != nil && target?.endpoint == self.target?.endpoint
         self.target = target
@@ -43,7 +43,7 @@ final class Killing {
 
     private func begin() {
         guard let target, opening == nil, connection == nil, retry == nil else { return }
-        // Set before it calls back, which may be at once.
+        // The callback can run synchronously, in which case the finished attempt must not be stored.
         var isOver = false
         let opening = MariaDBConnection.open(loop, target, for: self) { this, result in
             isOver = true
@@ -61,7 +61,7 @@ final class Killing {
             next(on: connection)
         case .failure:
             attempts += 1
-            // The statements end at their own limit of time then.
+            // Give up. The statements then end at their own timeout.
             guard attempts < Self.attemptsMax else {
                 (waiting, attempts) = ([], 0)
                 return

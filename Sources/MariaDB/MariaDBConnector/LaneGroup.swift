@@ -3,10 +3,10 @@ import EventLoop
 
 /// The lanes of one account and database.
 final class LaneGroup {
-    /// One shared connection.
+    /// A connection on which the statements of several sessions are pipelined.
     private final class Lane {
         let connection: MariaDBConnection
-        /// Grows with each statement that is through, and with each row that was forwarded.
+        /// A counter that increases with each completed statement. Stall detection compares it between ticks.
         var progress = 0
         var progressAtTick = 0
         var wasBusyAtTick = false
@@ -52,7 +52,7 @@ final class LaneGroup {
         run(job, on: lane)
     }
 
-    /// The least busy of the preferred lanes, or of all when those are crowded.
+    /// Returns the least busy of the preferred lanes, or of all lanes if the preferred ones are crowded.
     private func leastBusy() -> Lane? {
         var found: Lane?
         var seen = 0
@@ -70,21 +70,21 @@ final class LaneGroup {
         lane.isUsed = true
         job.hadLaneAlone = lane.connection.inFlight == 0
         job.connection = lane.connection
-        job.whenOver = { [self] in isThrough(lane) }
+        job.whenOver = { [self] in statementCompleted(lane) }
         for statement in job.statements { lane.connection.execute(statement.sql, as: statement.form, job) }
         tickLater()
     }
 
-    /// A statement on the lane is through, or its reply was dropped.
-    private func isThrough(_ lane: Lane) {
+    /// Called when a statement on the lane has completed or its reply was dropped.
+    private func statementCompleted(_ lane: Lane) {
         lane.progress += 1
         guard !lane.isStalled, lane.connection.isOpen, lane.connection.inFlight < limits.depthMax, let job = waiting.first else { return }
         waiting.removeFirst()
         run(job, on: lane)
     }
 
-    /// Those that wait, as far as there is room for them.
-    private func feed() {
+    /// Dispatches waiting jobs while the lanes have capacity.
+    private func dispatchWaiting() {
         while !waiting.isEmpty, let lane = leastBusy(), lane.connection.inFlight < limits.depthMax { run(waiting.removeFirst(), on: lane) }
         if !waiting.isEmpty { openAnother() }
     }
@@ -93,7 +93,7 @@ final class LaneGroup {
 
     private func openAnother() {
         guard !isOpening, lanes.count < limits.lanesMax, !isRetired || !waiting.isEmpty else { return }
-        // Those that wait for their first lane must have one.
+        // Jobs that wait for the group's first lane get one even beyond the lane budget.
         guard budget.hasRoomForLane || lanes.isEmpty && !waiting.isEmpty else { return }
         isOpening = true
         budget.lane(1)
@@ -131,7 +131,7 @@ final class LaneGroup {
 
     private func opened(_ connection: MariaDBConnection) {
         isOpening = false
-        // Whoever has it next finds nothing of the session before.
+        // The connection's next user must not inherit anything from the previous session.
         connection.lastUser = 0
         let lane = Lane(connection)
         connection.lostWhileIdle = { [weak self, weak lane] in if let lane { self?.lost(lane) } }
@@ -144,7 +144,7 @@ final class LaneGroup {
     private func couldNotOpen(_ error: PoolError) {
         isOpening = false
         budget.lane(-1)
-        guard lanes.isEmpty else { return feed() }
+        guard lanes.isEmpty else { return dispatchWaiting() }
         let jobs = waiting
         waiting = []
         for job in jobs { job.refused(error) }
@@ -154,7 +154,7 @@ final class LaneGroup {
         guard let index = lanes.firstIndex(where: { $0 === lane }) else { return }
         lanes.remove(at: index)
         giveBack(lane)
-        feed()
+        dispatchWaiting()
     }
 
     // MARK: Stalls
@@ -175,18 +175,18 @@ final class LaneGroup {
             lane.wasBusyAtTick = isBusy
             lane.progressAtTick = lane.progress
         }
-        takeBack { !$0.connection.isOpen || $0.connection.isTainted }
+        releaseIdleLanes { !$0.connection.isOpen || $0.connection.isTainted }
         lanes.removeAll { $0.isStalled }
         let over = stalled.filter { $0.connection.inFlight == 0 }
         stalled.removeAll { $0.connection.inFlight == 0 }
         for lane in over { giveBack(lane) }
         endAbandoned()
-        feed()
-        if isRetired { giveBackIdle() }
+        dispatchWaiting()
+        if isRetired { releaseAllIdleLanes() }
         if lanes.contains(where: { $0.connection.inFlight > 0 }) || !stalled.isEmpty || !waiting.isEmpty { tickLater() }
     }
 
-    /// Leaves the lane to the statement that holds it up, and runs the others elsewhere.
+    /// Leaves the lane to the statement that blocks it and requeues the other jobs for other lanes.
     private func stall(_ lane: Lane) {
         lane.isStalled = true
         stalled.append(lane)
@@ -204,7 +204,7 @@ final class LaneGroup {
         stalled.removeAll { $0.first?.isAbandoned ?? false }
         for lane in going {
             pool.kill(lane.connection.connectionID)
-            // Not kept: the end may come late, and then would hit whoever has the connection by then.
+            // Never reuse the connection: the KILL may arrive late and hit its next user.
             lane.connection.close()
             giveBack(lane)
         }
@@ -216,34 +216,35 @@ final class LaneGroup {
         if lane.connection.isOpen { pool.release(lane.connection) } else { pool.discard(lane.connection) }
     }
 
-    // MARK: Ending
+    // MARK: Closing
 
-    /// Gives back the lanes not used since the last call; true when there is nothing left.
+    /// Releases the lanes that were not used since the last call. Returns true if the group is now empty.
     func trim() -> Bool {
-        takeBack { !$0.isUsed || $0.connection.isTainted }
+        releaseIdleLanes { !$0.isUsed || $0.connection.isTainted }
         for lane in lanes { lane.isUsed = false }
         return lanes.isEmpty && stalled.isEmpty && waiting.isEmpty && !isOpening && !isTicking
     }
 
-    /// Gives those of the idle lanes back. Taken out first: a connection given back may become a lane again at once, of this very group.
-    private func takeBack(_ isGoing: (Lane) -> Bool) {
+    /// Releases the matching idle lanes. They are removed first because a released connection can immediately become a lane of this group
+    /// again.
+    private func releaseIdleLanes(_ shouldRelease: (Lane) -> Bool) {
         var going: [Lane] = []
         lanes.removeAll { lane in
-            guard lane.connection.inFlight == 0, isGoing(lane) else { return false }
+            guard lane.connection.inFlight == 0, shouldRelease(lane) else { return false }
             going.append(lane)
             return true
         }
         for lane in going { giveBack(lane) }
     }
 
-    /// Gives lanes back as they fall idle.
+    /// Releases each lane as soon as it is idle.
     func retire() {
         isRetired = true
-        giveBackIdle()
+        releaseAllIdleLanes()
         if !lanes.isEmpty || !stalled.isEmpty { tickLater() }
     }
 
-    private func giveBackIdle() {
-        if waiting.isEmpty { takeBack { _ in true } }
+    private func releaseAllIdleLanes() {
+        if waiting.isEmpty { releaseIdleLanes { _ in true } }
     }
 }

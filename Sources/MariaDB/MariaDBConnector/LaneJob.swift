@@ -1,7 +1,7 @@
 import EventLoop
 package import MySQLProtocol
 
-/// Statements of one session on a lane, one behind the other, until their replies are through. They stay together, so their replies stay in order.
+/// Consecutive statements of one session. They run on the same lane so that their replies stay in order.
 package final class LaneJob: ResultSink {
     package struct Statement {
         let sql: [UInt8]
@@ -15,16 +15,16 @@ package final class LaneJob: ResultSink {
 
     let statements: [Statement]
     private var answered = 0
-    /// There is no connection to run it on.
+    /// Called if no connection is available for the job.
     let refused: (PoolError) -> Void
-    /// Told when a statement is through, before its sink is.
+    /// Called when a statement completes, before its sink is notified.
     var whenOver: (() -> Void)?
-    /// Which of its statements held a lane up.
+    /// The index of the statement that stalled a lane.
     package private(set) var stalled: Int?
-    /// It had a lane of its own: how long its first statement took is that one's doing.
+    /// Whether the lane was idle when the job started, so that the first statement's latency includes no queueing.
     package internal(set) var hadLaneAlone = false
     private(set) var isAbandoned = false
-    /// What makes a pause between its rows end.
+    /// The connection to resume after a sink has paused the rows.
     var connection: MariaDBConnection?
 
     package init(_ statements: [Statement], refused: @escaping (PoolError) -> Void) {
@@ -34,10 +34,10 @@ package final class LaneJob: ResultSink {
 
     func hasStalled() { stalled = answered }
 
-    /// Nobody waits for it any more: should it stall, it is ended in the database.
+    /// Records that no client waits for the job. If the job stalls, it is killed in the database.
     package func abandon() { isAbandoned = true }
 
-    /// Goes on after the sink's pause.
+    /// Resumes delivery after the sink paused it.
     package func resume() { connection?.resume() }
 
     private var sink: any ResultSink { statements[answered].sink }
@@ -51,7 +51,7 @@ package final class LaneJob: ResultSink {
     package func piece(_ piece: PayloadPiece) -> Bool { sink.piece(piece) }
 
     package func ended(_ summary: ResultSummary) {
-        // No plain read after all: the connection is no lane any more.
+        // The statement was not a plain read, so the connection can no longer serve as a lane.
         if summary.changedSession || summary.gtid != nil { connection?.isTainted = true }
         let sink = sink
         if !summary.more { over() }
@@ -75,7 +75,7 @@ package final class LaneJob: ResultSink {
     }
 }
 
-/// Takes the reply to a statement that was run again elsewhere.
+/// Discards the reply to a statement that was rerun on another lane.
 final class DroppedReply: ResultSink {
     private let over: () -> Void
     init(over: @escaping () -> Void) { self.over = over }

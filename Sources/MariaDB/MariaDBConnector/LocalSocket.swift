@@ -2,10 +2,10 @@ import EventLoop
 import Glibc
 import SystemIO
 
-/// A look at a Unix socket before libmariadb connects to it: where it can't, it closes the descriptor twice, and the second time may hit what
-/// another thread has just opened.
+/// Probes a Unix socket before libmariadb connects to it. If libmariadb fails to connect, it closes the descriptor twice, and the second
+/// close can hit a descriptor that another thread has just opened.
 package enum LocalSocket {
-    /// Whether the other end runs as this process's system user. False for TCP, whose user is -1.
+    /// Whether the peer runs as the same system user as this process. False for TCP, where the user ID is -1.
     ///
     /// Source: unix(7), `SO_PEERCRED`
     package static func isSameUser(_ descriptor: Int32) -> Bool {
@@ -14,18 +14,18 @@ package enum LocalSocket {
         return getsockopt(descriptor, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.user == geteuid()
     }
 
-    /// Why nobody can be reached there; nil when a server holds the socket. It hears nothing of the look.
+    /// Returns the reason that the socket is unreachable, or nil if a server is bound to it. The server does not notice the probe.
     static func problem(_ path: String) -> DatabaseError? {
         do throws(SystemError) {
             close(try reach(path, SOCK_DGRAM))
             return nil
         } catch {
-            // A datagram socket can't speak to a server's; that it is there is known by then.
+            // A datagram socket cannot connect to a stream socket, so EPROTOTYPE shows that the server's socket exists.
             return error.code == EPROTOTYPE ? nil : .unreachable(path, error.reason)
         }
     }
 
-    /// A stream socket that doesn't block, and is the caller's.
+    /// Returns a connected, non-blocking stream socket, which the caller must close.
     static func connect(_ path: String) throws(SystemError) -> Int32 { try reach(path, SOCK_STREAM) }
 
     private static func reach(_ path: String, _ type: __socket_type) throws(SystemError) -> Int32 {

@@ -4,17 +4,17 @@ import Glibc
 import MySQLProtocol
 import SystemIO
 
-/// What a login leaves: an authenticated socket, and what the server said of itself.
+/// The result of a login: an authenticated socket and the server's handshake data.
 struct LoggedIn: Sendable {
-    /// Its owner closes it.
+    /// The receiver must close this connection.
     let connection: Connection
     let connectionID: UInt
     let serverVersion: String
     let status: ServerStatus
 }
 
-/// One login over libmariadb's non-blocking calls: no thread waits for it. libmariadb knows the ways to authenticate; the socket is then taken
-/// from it, since what follows is done faster without.
+/// Performs one login with libmariadb's non-blocking API. libmariadb is used for its authentication plugins. The socket is then taken over,
+/// because the rest of the protocol is faster without the library.
 final class Login: Watcher {
     private let loop: EventLoop
     private let mysql: UnsafeMutablePointer<MYSQL>
@@ -28,7 +28,8 @@ final class Login: Watcher {
     private var watch: WatchID?
     private var isSuspended = false
 
-    /// `target` names a socket or a numeric address. `done` is called once, possibly before `start()` returns, unless `cancel()` came first.
+    /// `target` must name a socket or a numeric address. `done` is called once, possibly before `start()` returns, unless `cancel()` comes
+    /// first.
     init?(_ loop: EventLoop, _ target: DatabaseTarget, done: @escaping (Result<LoggedIn, DatabaseError>) -> Void) {
         guard let mysql = mysql_init(nil) else { return nil }
         self.loop = loop
@@ -52,7 +53,7 @@ final class Login: Watcher {
         flags =
             UInt(CLIENT_MULTI_RESULTS) | (target.multiStatements ? UInt(CLIENT_MULTI_STATEMENTS) : 0)
             | (target.account.options.countsFoundRows ? UInt(CLIENT_FOUND_ROWS) : 0)
-        // As an option, since libmariadb takes it for no flag of its callers'.
+        // Set as an option because libmariadb ignores this capability in the caller's flags.
         mysql.pointee.options.client_flag |= StatementReply.neededCapability
         if let header = target.proxyHeader { _ = header.withUnsafeBytes { ddb_option_proxy_header(mysql, $0.baseAddress, $0.count) } }
         result.initialize(to: nil)
@@ -76,7 +77,7 @@ final class Login: Watcher {
         var happened: Int32 = 0
         if !ready.isDisjoint(with: [.readable, .error, .hangUp]) { happened |= Int32(MYSQL_WAIT_READ) }
         if !ready.isDisjoint(with: [.writable, .error, .hangUp]) { happened |= Int32(MYSQL_WAIT_WRITE) }
-        // It may close the socket and open another at any step.
+        // libmariadb can close the socket and open another one at any step.
         unwatch()
         step(mysql_real_connect_cont(result, mysql, happened))
     }
@@ -85,7 +86,7 @@ final class Login: Watcher {
         isSuspended = status != 0
         guard isSuspended else { return finished() }
         descriptor = mysql_get_socket(mysql)
-        // Without a watch nothing would ever continue the call: the caller's timer ends it.
+        // If the watch fails, the call never continues and the caller's timeout ends the login.
         watch = try? loop.watch(descriptor, for: status & Int32(MYSQL_WAIT_WRITE) != 0 ? [.readable, .writable] : [.readable], self)
     }
 
@@ -112,7 +113,8 @@ final class Login: Watcher {
         done?(login)
     }
 
-    /// Takes the socket from libmariadb, which keeps a dead one in its place: so its goodbye, which would end the session, goes nowhere.
+    /// Takes the socket from libmariadb and substitutes an unconnected one, so that the COM_QUIT from `mysql_close` does not end the
+    /// session.
     private func takeOver() -> Result<LoggedIn, DatabaseError> {
         guard mysql.pointee.server_capabilities & StatementReply.neededCapability != 0 else { return .failure(.tooOld) }
         guard mysql_get_ssl_cipher(mysql) == nil else { return .failure(.encrypted) }
@@ -132,23 +134,23 @@ final class Login: Watcher {
                 status: ServerStatus(rawValue: UInt16(truncatingIfNeeded: mysql.pointee.server_status))))
     }
 
-    /// Gives up; `done` is not called.
+    /// Aborts the login without calling `done`.
     func cancel() {
         guard done != nil else { return }
         done = nil
         unwatch()
-        // Not asked for after a login that failed: there is none then.
+        // After a failed login there is no socket to ask for.
         let socket = isSuspended ? mysql_get_socket(mysql) : -1
-        // A socket that is not through with connecting is not libmariadb's yet.
+        // libmariadb does not own, and so does not close, a socket that is still connecting.
         let isForgotten = mysql.pointee.net.pvio == nil
-        // No goodbye is sent: it would break into the suspended call.
+        // Prevent the COM_QUIT, which would interfere with the suspended call.
         shutdown(socket, Int32(SHUT_RDWR))
         mysql_close(mysql)
         if isForgotten, socket >= 0 { close(socket) }
     }
 }
 
-/// C strings that live as long as the login they are used by.
+/// C strings that live as long as the login that uses them.
 private struct ConnectStrings {
     let host, user, password, socket: UnsafeMutablePointer<CChar>?
 

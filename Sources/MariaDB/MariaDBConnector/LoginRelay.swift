@@ -1,44 +1,44 @@
 import Digests
 import MySQLProtocol
 
-/// A client that answers itself what the server asks in its login. The node sees no password.
+/// A client that answers the server's authentication challenges itself, so that the node never sees its password.
 package protocol LoginRelay: AnyObject {
-    /// What the client says of itself.
+    /// The client's connection attributes.
     var attributes: [UInt8] { get }
-    /// What it has answered already: to a salt of the node's own, or to the one before; nil where that is not by `mysql_native_password`.
+    /// The client's response to the node's own salt or to the previous one. Nil if the client did not use `mysql_native_password`.
     var nativeAnswer: NativeAnswer? { get }
-    /// It came by a Unix socket and runs as the node's own system user: what the system tells the server of the node is true of it, too.
+    /// Whether the client connected over a Unix socket as the node's system user, so that the node's peer credentials apply to it too.
     var isNodesUser: Bool { get }
-    /// Since when it owes an answer, by the loop's clock; nil: it owes none.
+    /// The event loop time at which the pending challenge was sent, or nil if no response is pending.
     var askedMs: Int? { get }
-    /// The server's question, as it came; `answer` is called once, with nil where the client is gone.
+    /// Forwards the server's challenge unchanged. `answer` is called once, with nil if the client has disconnected.
     func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void)
 }
 
 package struct NativeAnswer {
-    /// Those that it was given on this connection: which one a client answers to when it logs in again is up to its library.
+    /// The salts sent on this connection. When a client logs in again, its library decides which one to use.
     package let salts: [[UInt8]]
     package let answer: [UInt8]
 
     package init(salts: [[UInt8]], answer: [UInt8]) { (self.salts, self.answer) = (salts, answer) }
 
-    /// SHA-1 of the password, where one of these hashes is the account's.
-    /// - Parameter hashes: of its passwords, as definitions of accounts hold them.
+    /// Returns the SHA-1 of the password if the response matches one of `hashes`.
+    /// - Parameter hashes: the account's password hashes, as stored in its `CREATE USER` statement.
     package func passwordHash(by hashes: [[UInt8]]) -> [UInt8]? {
         salts.lazy.flatMap { salt in hashes.lazy.compactMap { NativePassword.once(answer, salt: salt, hash: $0) } }.first
     }
 }
 
-/// What proves an account of `mysql_native_password` again, and can't be made into the password.
+/// The `mysql_native_password` computations. The SHA-1 of a password suffices to log in again but cannot be reversed.
 package enum NativePassword {
     package static let plugin = "mysql_native_password"
 
-    /// The answer to a salt. `once`: SHA-1 of the password.
+    /// Computes the response to a salt. `once` is the SHA-1 of the password.
     static func answer(_ once: [UInt8], salt: [UInt8]) -> [UInt8] {
         once.isEmpty ? [] : zip(once, Digests.sha1(salt + Digests.sha1(once))).map { $0 ^ $1 }
     }
 
-    /// SHA-1 of the password, from an answer that the server took, and the hash that it holds; nil where that is another account's.
+    /// Recovers the SHA-1 of the password from a client's response and the server's stored hash. Returns nil if they do not match.
     static func once(_ answer: [UInt8], salt: [UInt8], hash: [UInt8]) -> [UInt8]? {
         guard answer.count == hash.count else { return nil }
         let once = zip(answer, Digests.sha1(salt + hash)).map { $0 ^ $1 }
@@ -59,7 +59,7 @@ package enum NativePassword {
         return [UInt8(ascii: "P"), factor] + salt + key
     }
 
-    /// As `CREATE USER` has it: `*` and forty digits.
+    /// Extracts the password hashes, each a `*` and 40 hexadecimal digits, from a `CREATE USER` statement.
     package static func hashes(in definition: String) -> [[UInt8]] {
         definition.split(separator: "*").dropFirst().compactMap { text in
             let digits = text.prefix(40).compactMap(\.hexDigitValue)
@@ -70,13 +70,13 @@ package enum NativePassword {
 }
 
 extension DatabaseAccount {
-    /// To compare with: no one can log in by it, since it holds of the password what the database does.
+    /// A copy for comparisons only. It holds the double SHA-1 that the database stores, which cannot be used to log in.
     package var sealed: DatabaseAccount? {
         passwordHash.map { with(passwordHash: Digests.sha1($0)) }
     }
 }
 
-/// What a relayed login showed: with the account's hash it is enough to log in again.
+/// The challenge and response of a relayed login. Together with the account's stored hash they suffice to log in again.
 struct RelayedAnswer {
     var plugin = ""
     var salt: [UInt8] = []
@@ -84,7 +84,8 @@ struct RelayedAnswer {
 }
 
 extension MariaDBConnection {
-    /// Its client has logged in itself. Where the account's definition and what the client answered give the password's hash, others can be opened like it.
+    /// Recovers the password's SHA-1 from a relayed login and the account's `CREATE USER`, if possible, so that the pool can open more
+    /// connections.
     func noteProof(by definition: String) {
         guard let shown = relayed, shown.plugin == NativePassword.plugin else { return }
         let hashes = NativePassword.hashes(in: definition)
@@ -94,6 +95,6 @@ extension MariaDBConnection {
         relayed = nil
     }
 
-    /// Nobody else can have one like it.
+    /// Whether the pool is unable to open another connection like this one.
     package var isIrreplaceable: Bool { relayed != nil || isExpired }
 }

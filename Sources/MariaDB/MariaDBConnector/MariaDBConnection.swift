@@ -3,83 +3,83 @@ package import EventLoop
 import MySQLProtocol
 import SystemIO
 
-/// One connection to MariaDB, on the event loop: requests are written as packets of our own to a socket that libmariadb has logged in on.
+/// A connection to MariaDB on an event loop. After login, the node reads and writes the protocol's packets itself, without libmariadb.
 ///
-/// Requests may be sent without waiting for the replies of those before; the server answers them in order.
+/// Requests can be pipelined. The server replies to them in order.
 package final class MariaDBConnection: ChannelHandler {
-    /// A request on its way, and who hears of it.
-    private struct Run {
+    /// A request in flight and the sink for its reply.
+    private struct Request {
         var sink: any ResultSink
-        /// How much had been written to the channel before it.
+        /// The number of bytes written to the channel before this request.
         let offset: UInt64
         var kind = RequestKind.query
     }
 
-    /// A larger row is handed over in parts, so that it holds nobody else up.
+    /// Larger rows are delivered in pieces so that they do not block other work on the loop.
     package static let wholeRowBytesMax = 1 << 20
 
     package let loop: EventLoop
     package internal(set) var target: DatabaseTarget
-    /// What its client's login showed.
+    /// The challenge and response of the client's relayed login.
     var relayed: RelayedAnswer?
-    /// Its account's password is to be set before anything else runs.
+    /// Whether the account's password has expired and must be changed before any other statement.
     package internal(set) var isExpired = false
     /// See `ProvenLogin`.
     var isByPasswordAlone = false
     let channel: Channel
     private var packets = PacketReader(payloadBytesMax: StatementReply.payloadBytesMax)
     private var reply = StatementReply()
-    /// What came of a large payload for a sink that wants it whole.
-    private var gathered: [UInt8] = []
-    /// The first is the one that the server's next packet belongs to.
-    private var runs: [Run] = []
+    /// The pieces of a large payload, buffered for a sink that needs it whole.
+    private var bufferedPayload: [UInt8] = []
+    /// The requests in order. The server's next packet belongs to the first unanswered one.
+    private var requests: [Request] = []
     private var answered = 0
     var preparedHere = PreparedHere()
     var fileSequence: UInt8 = 0
-    /// Its statement waits for more of a file.
+    /// Whether the current statement is waiting for more LOAD DATA LOCAL data.
     package internal(set) var isReadingFile = false
-    /// Its client is gone: a statement that asks for a file would wait for ever, and is broken off.
+    /// Whether the client has disconnected. A statement that then requests a file would wait forever, so it is aborted.
     package var isOrphaned = false
     private var status: ServerStatus
     private var isPaused = false
     private var isDelivering = false
 
-    /// The server's number of this connection, for `KILL`.
+    /// The server's ID for this connection, as used by `KILL`.
     package let connectionID: UInt
     package let serverVersion: String
-    /// As the server last told it, over its session tracking.
+    /// The `sql_mode` that the server last reported through session tracking.
     package private(set) var sqlMode: String?
-    /// Other variables that its setup has the server tell of, those that were set.
+    /// The other session variables that the setup tracks, once they have been set.
     package private(set) var variables: [String: String] = [:]
     package private(set) var database: [UInt8]?
-    /// Which session ran the last statement: its diagnostics are still there.
+    /// The session that ran the last statement, whose diagnostics the connection still holds.
     package var lastUser: UInt64 = 0 {
         didSet { if oldValue != 0, oldValue != lastUser { isMixed = true } }
     }
-    /// Several sessions have run statements since it was opened or renewed.
+    /// Whether several sessions have run statements since the connection was opened or reset.
     package private(set) var isMixed = false
-    /// What `@@last_gtid` is, as far as the server has told.
+    /// The last `@@last_gtid` that the server reported.
     package private(set) var lastGTID: GTID?
-    /// Whose `LAST_INSERT_ID()` the connection holds; nil where that is not known.
+    /// The session whose `LAST_INSERT_ID()` the connection holds, or nil if unknown.
     package var insertIDOwner: UInt64?
-    /// What that is.
+    /// The `LAST_INSERT_ID()` value of `insertIDOwner`.
     package var insertID: UInt64 = 0
-    /// Whoever's it is, `insertID` is what `LAST_INSERT_ID()` gives there.
+    /// Whether `insertID` is known to equal the connection's `LAST_INSERT_ID()`, regardless of its owner.
     package var isInsertIDCertain = true
-    /// Its last user is to find it as it is: while there is room, others take other ones.
+    /// Whether the connection is reserved for its last user. Other sessions get other connections while the pool has free slots.
     package var isReserved = false
-    /// A statement left warnings or an error: `SHOW WARNINGS` gives them until one that uses a table, whoever asks.
+    /// Whether a statement left warnings or an error. `SHOW WARNINGS` returns them to any session until a statement uses a table.
     package var hasMessages = false
-    /// A session may have left something that nobody kept track of: whoever comes next renews it.
+    /// Whether a session may have left untracked state. The next user must reset the connection.
     package var isTainted = false
-    /// The transaction that is open on it, where a client gave that an id.
+    /// The open transaction, if a client assigned it an ID.
     package var transaction: IdentifiedTransaction?
 
-    /// What the server and the client both can make of a password that the node does not know.
+    /// A credential that both the server and the client can derive from a password that the node does not know.
     package var provenHash: [UInt8]?
-    /// Which rights of its account it has: the pool counts their changes.
+    /// The pool's privilege generation at the time the connection was opened.
     var rightsAge: UInt64 = 0
-    /// Told once, when the connection is lost while no statement runs.
+    /// Called once if the connection is lost while no statement is running.
     package var lostWhileIdle: (() -> Void)?
 
     init(_ loop: EventLoop, _ target: DatabaseTarget, _ login: LoggedIn) throws(SystemError) {
@@ -89,22 +89,22 @@ package final class MariaDBConnection: ChannelHandler {
         serverVersion = login.serverVersion
         status = login.status
         channel = Channel(loop, login.connection)
-        // Probes a server on another machine: one that lost its power would be waited for without end.
+        // TCP keepalive detects a remote server that lost power. Without it the node would wait forever.
         if case .tcp = target.endpoint { KeepAlive.toServer.set(on: login.connection.descriptor) }
         try channel.start(self)
     }
 
-    /// True until it was closed or the server went away.
+    /// True until either side closes the connection.
     package var isOpen: Bool { channel.isOpen }
     package var isIdle: Bool { isOpen && inFlight == 0 }
-    /// Requests that are not answered.
-    package var inFlight: Int { runs.count - answered }
+    /// The number of unanswered requests.
+    package var inFlight: Int { requests.count - answered }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }
     package var autocommit: Bool { isOpen && status.contains(.autocommit) }
 
     // MARK: Requests
 
-    /// Sends one request; the sink hears everything of it.
+    /// Sends one request. The sink receives the complete reply.
     package func execute(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink) {
         switch form {
         case .text: sql.withUnsafeBytes { send(Command.query, $0, sink) }
@@ -115,7 +115,7 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Makes the session as a new one that has run the target's setup; the database it is in stays. `done` hears when that is through.
+    /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
     package func renew(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         sqlMode = nil
         variables = [:]
@@ -137,19 +137,19 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func send(_ command: UInt8, _ payload: UnsafeRawBufferPointer, _ sink: any ResultSink) {
         guard isOpen else { return sink.failed(.closed) }
-        runs.append(Run(sink: sink, offset: channel.writtenTotal))
+        requests.append(Request(sink: sink, offset: channel.writtenTotal))
         tell(command, payload)
     }
 
-    /// The same for what belongs to a statement that is prepared on the server.
+    /// Sends a request whose reply has the format given by `kind`, such as a prepared statement command.
     func send(_ command: UInt8, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink) {
         guard isOpen else { return sink.failed(.closed) }
-        runs.append(Run(sink: sink, offset: channel.writtenTotal, kind: kind))
+        requests.append(Request(sink: sink, offset: channel.writtenTotal, kind: kind))
         if inFlight == 1 { expect() }
         payload.withUnsafeBytes { tell(command, $0) }
     }
 
-    /// A command whose answer is not waited for, or that has none.
+    /// Writes a command without registering a sink for a reply.
     func tell(_ command: UInt8, _ payload: UnsafeRawBufferPointer) {
         channel.write {
             var sequence: UInt8 = 0
@@ -157,13 +157,13 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Hears once that there is room again: see `isFull`.
+    /// Called once when the send buffer has room again. See `isFull`.
     package var drainedAgain: (() -> Void)?
 
-    /// What comes next answers the first request that is under way.
+    /// Prepares the parser for the reply to the oldest request in flight.
     private func expect() {
-        guard answered < runs.count else { return reply.expect(.query) }
-        switch runs[answered].kind {
+        guard answered < requests.count else { return reply.expect(.query) }
+        switch requests[answered].kind {
         case .query: reply.expect(.query)
         case .preparation: reply.expect(.preparation)
         case .execution(let statement): reply.expect(.execution(statement.columns))
@@ -172,20 +172,20 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Runs a small statement of the node's own and gives its rows back as text, up to `CollectedRows.bytesMax`.
+    /// Runs a small internal statement and returns its rows as text, up to `CollectedRows.bytesMax`.
     package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
 
     package func query(_ sql: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         execute(sql, CollectedRows(done))
     }
 
-    /// Gives the sink that is at work, and those behind it that are others: these hear nothing any more, `replacement` hears in their place.
+    /// Returns the active sink and the other sinks queued behind it. The replies for those others go to a `replacement` instead.
     func disown(_ replacement: () -> any ResultSink) -> (first: (any ResultSink)?, others: [any ResultSink]) {
-        let first = answered < runs.count ? runs[answered].sink : nil
+        let first = answered < requests.count ? requests[answered].sink : nil
         var others: [any ResultSink] = []
-        for index in runs.indices.dropFirst(answered) where runs[index].sink !== first {
-            others.append(runs[index].sink)
-            runs[index].sink = replacement()
+        for index in requests.indices.dropFirst(answered) where requests[index].sink !== first {
+            others.append(requests[index].sink)
+            requests[index].sink = replacement()
         }
         return (first, others)
     }
@@ -197,53 +197,53 @@ package final class MariaDBConnection: ChannelHandler {
         deliver()
     }
 
-    /// Forwards what is at hand while the sinks want it. How much that is at a time, the channel bounds.
+    /// Delivers buffered packets until a sink pauses. The channel limits how much is buffered at a time.
     private func deliver() {
         guard !isDelivering else { return }
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, isOpen, try takeNext() {}
+            while !isPaused, isOpen, try processNextPacket() {}
         } catch {
             lose(DatabaseError.malformed)
         }
         compact()
     }
 
-    private func takeNext() throws(PacketError) -> Bool {
+    private func processNextPacket() throws(PacketError) -> Bool {
         try packets.handOutPiece(wholeBytesMax: Self.wholeRowBytesMax) { piece in
-            if piece.isFirst, piece.isLast { self.take(piece.bytes) } else { self.take(piece) }
+            if piece.isFirst, piece.isLast { self.process(piece.bytes) } else { self.process(piece) }
         }
     }
 
-    private func take(_ piece: PayloadPiece) {
-        guard answered < runs.count else { return lose(DatabaseError.closed) }
-        let sink = runs[answered].sink
+    private func process(_ piece: PayloadPiece) {
+        guard answered < requests.count else { return lose(DatabaseError.closed) }
+        let sink = requests[answered].sink
         if sink.takesPieces, reply.isInRows {
             if !sink.piece(piece) { pause() }
             return
         }
-        gathered.append(contentsOf: piece.bytes)
+        bufferedPayload.append(contentsOf: piece.bytes)
         guard piece.isLast else { return }
-        let whole = gathered
-        gathered = []
-        whole.withUnsafeBytes { take($0) }
+        let whole = bufferedPayload
+        bufferedPayload = []
+        whole.withUnsafeBytes { process($0) }
     }
 
-    private func take(_ payload: UnsafeRawBufferPointer) {
-        // What an idle connection says is its end: the server shuts down, or was told to end this session.
-        guard answered < runs.count else { return lose(DatabaseError.closed) }
-        let sink = runs[answered].sink
+    private func process(_ payload: UnsafeRawBufferPointer) {
+        // A packet on an idle connection means that the server is shutting down or the session was killed.
+        guard answered < requests.count else { return lose(DatabaseError.closed) }
+        let sink = requests[answered].sink
         switch reply.received(payload) {
         case .partial: break
         case .columns(let columns):
-            if case .execution(let statement) = runs[answered].kind { statement.columns = columns }
+            if case .execution(let statement) = requests[answered].kind { statement.columns = columns }
             sink.columns(columns)
         case .prepared(let statement): prepared(statement, sink)
         case .wantsFile(let name):
             guard target.account.options.sendsFiles else { return lose(DatabaseError.malformed) }
             guard !isOrphaned else { return lose(DatabaseError.lost) }
-            // Behind the question's packet, which was the reply's first.
+            // The file's packets follow the server's request, which had sequence number 1.
             (fileSequence, isReadingFile) = (2, true)
             sink.wantsFile(name)
         case .row:
@@ -251,7 +251,7 @@ package final class MariaDBConnection: ChannelHandler {
         case .ended(let end): ended(end, sink)
         case .failed(let error):
             let cause = causeOfFailure(DatabaseError(error))
-            isThrough()
+            finishRequest()
             failed(cause, sink)
         case .progress: sink.progress([UInt8](payload))
         case .unintelligible: lose(DatabaseError.malformed)
@@ -260,45 +260,45 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func ended(_ end: StatementEnd, _ sink: any ResultSink) {
         status = end.status
-        // A routine of another database leaves that and comes back, which is told as a change whatever else it did.
+        // Calling a routine of another database is reported as a change to the current schema, which hides any other change that it made.
         let isAmbiguous = end.session.schema.map { $0 == database ?? [] } ?? false
         if isAmbiguous { isTainted = true }
-        if end.status.contains(.sessionChanged) { note(end.session) }
+        if end.status.contains(.sessionChanged) { applySessionChange(end.session) }
         if let gtid = end.session.gtid { lastGTID = gtid }
         let more = end.status.contains(.moreResults)
-        switch runs[answered].kind {
+        switch requests[answered].kind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
         case .fetch(let statement): if end.status.contains(.lastRowSent) { statement.hasCursor = false }
         case .query, .preparation, .fieldList: break
         }
-        if !more { isThrough() }
+        if !more { finishRequest() }
         sink.ended(
             ResultSummary(
                 affected: end.affected, insertID: end.insertID, warnings: UInt32(end.warnings), status: end.status, info: end.info,
                 gtid: end.session.gtid, changedSession: end.session.isAny && !isAmbiguous, session: end.session.told, more: more))
     }
 
-    /// A request is answered.
-    private func isThrough() {
+    /// Advances to the next request after a reply is complete.
+    private func finishRequest() {
         answered += 1
         expect()
     }
 
     private func prepared(_ statement: PreparedStatement, _ sink: any ResultSink) {
-        if case .preparation(let here) = runs[answered].kind {
+        if case .preparation(let here) = requests[answered].kind {
             (here.id, here.columns) = (statement.id, statement.columns)
             keep(here)
         }
-        isThrough()
+        finishRequest()
         var statement = statement
         statement.database = database
         sink.prepared(statement)
         sink.ended(ResultSummary(warnings: UInt32(statement.warnings), status: status))
     }
 
-    /// What could not be prepared can't be executed, either, and why is told with the first.
+    /// If PREPARE failed, the pipelined EXECUTE fails too. Returns the error of the PREPARE, which names the cause.
     private func causeOfFailure(_ error: DatabaseError) -> DatabaseError {
-        switch runs[answered].kind {
+        switch requests[answered].kind {
         case .query, .fetch, .fieldList: return error
         case .preparation(let statement):
             statement.failure = error
@@ -307,38 +307,38 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    private func note(_ change: SessionChange) {
+    private func applySessionChange(_ change: SessionChange) {
         if let mode = change.sqlMode { sqlMode = mode }
         for (name, value) in change.variables { variables[name] = value }
         if let schema = change.schema { database = schema.isEmpty ? nil : schema }
     }
 
     private func failed(_ error: DatabaseError, _ sink: any ResultSink) {
-        // The server closes after these; nothing that was sent behind is answered.
+        // The server closes the connection after these errors and answers no further pipelined request.
         if error.lostConnection { lose(DatabaseError.lost) }
         sink.failed(error)
     }
 
-    /// Drops what is answered, not at every reply: many are answered in one go.
+    /// Removes answered requests in batches, because many are answered at once.
     private func compact() {
-        if answered == runs.count {
-            runs.removeAll(keepingCapacity: runs.capacity <= 64)
+        if answered == requests.count {
+            requests.removeAll(keepingCapacity: requests.capacity <= 64)
         } else if answered >= 64 {
-            runs.removeSubrange(..<answered)
+            requests.removeSubrange(..<answered)
         } else {
             return
         }
         answered = 0
     }
 
-    // MARK: Pauses
+    // MARK: Flow control
 
     private func pause() {
         isPaused = true
         channel.pauseReading()
     }
 
-    /// Goes on after a sink's pause.
+    /// Resumes delivery after a sink paused it.
     package func resume() {
         guard isPaused else { return }
         isPaused = false
@@ -346,12 +346,12 @@ package final class MariaDBConnection: ChannelHandler {
         if !isPaused { channel.resumeReading() }
     }
 
-    // MARK: Ending
+    // MARK: Closing
 
     package func drained() {
-        let heard = drainedAgain
+        let callback = drainedAgain
         drainedAgain = nil
-        heard?()
+        callback?()
     }
 
     package func inputEnded() { lose(DatabaseError.lost) }
@@ -369,11 +369,11 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func failAll(_ error: DatabaseError) {
         transaction?.connectionEnded()
-        let left = runs[answered...]
-        answered = runs.count
+        let left = requests[answered...]
+        answered = requests.count
         compact()
         let sent = channel.sentTotal
-        // The server had it, at least in part, or never saw it.
+        // A request that was at least partly sent may have run. The server never saw the others.
         for run in left { run.sink.failed(run.offset < sent ? error : DatabaseError.closed) }
         guard left.isEmpty else { return }
         let lost = lostWhileIdle
@@ -381,14 +381,14 @@ package final class MariaDBConnection: ChannelHandler {
         lost?()
     }
 
-    /// Closes at once. What is under way is given up without a word to its sinks; the server rolls its transaction back.
+    /// Closes immediately and drops the requests in flight without notifying their sinks. The server rolls back the open transaction.
     package func close() {
         guard isOpen else { return }
         transaction?.connectionEnded()
         if isIdle { channel.sendAtOnce(PacketWriter.framed([Command.quit], sequence: 0)) }
-        answered = runs.count
+        answered = requests.count
         channel.close()
-        // Sinks may hold the connection.
+        // Break the reference cycle with sinks that retain the connection.
         compact()
     }
 }

@@ -2,7 +2,7 @@ package import EventLoop
 import SystemIO
 
 extension MariaDBConnection {
-    /// Connects, logs in and runs the target's setup; `done` is called once, possibly before this returns, and must take the connection.
+    /// Connects, logs in and runs the target's setup. `done` is called once, possibly before this returns, and must retain the connection.
     @discardableResult
     package static func open(
         _ loop: EventLoop, _ target: DatabaseTarget, relay: (any LoginRelay)? = nil,
@@ -13,7 +13,7 @@ extension MariaDBConnection {
         return opening
     }
 
-    /// The same for an owner that may be gone before it is open: then the connection is closed, and `done` is not called.
+    /// Opens a connection for a weakly held owner. If the owner is gone by then, the connection is closed and `done` is not called.
     @discardableResult
     package static func open<Owner: AnyObject>(
         _ loop: EventLoop, _ target: DatabaseTarget, for owner: Owner,
@@ -25,7 +25,7 @@ extension MariaDBConnection {
         }
     }
 
-    /// Gives the socket away, for a protocol that follows on a login; this runs no statement any more.
+    /// Transfers the channel to the handler of another protocol. This connection can run no statements afterwards.
     func handOver(to handler: any ChannelHandler) -> Channel {
         precondition(isIdle, "a connection is handed over between statements")
         channel.handOver(to: handler)
@@ -33,12 +33,11 @@ extension MariaDBConnection {
     }
 }
 
-/// A connection that is being opened: the server's name is looked up, each of its addresses tried, the login done, the setup run; all within the
-/// target's limit of time.
+/// A connection attempt: resolves the host name, tries each address, logs in and runs the setup, all within the target's connect timeout.
 package final class Opening {
     private let loop: EventLoop
     private let target: DatabaseTarget
-    /// Nil once it is over.
+    /// Nil once the attempt has ended.
     private var done: ((Result<MariaDBConnection, DatabaseError>) -> Void)?
     private var timer: TimerID?
     private var login: Login?
@@ -56,8 +55,8 @@ package final class Opening {
     }
 
     fileprivate func start() {
-        // Held by its timer and its steps.
-        timer = loop.after(milliseconds: target.connectTimeoutMs) { self.tookTooLong() }
+        // The timer and the callbacks retain this object.
+        timer = loop.after(milliseconds: target.connectTimeoutMs) { self.timedOut() }
         if relay != nil || target.account.passwordHash != nil { return logInByPackets() }
         switch target.endpoint {
         case .socket: logIn([target.endpoint])
@@ -80,7 +79,7 @@ package final class Opening {
             self.login = nil
             switch result {
             case .failure(let error):
-                // An address that can't be reached is not the server's word.
+                // Try the next address only if this one was unreachable, not if the server refused the login.
                 if error.number == DatabaseError.cannotConnect, endpoints.count > 1 { return self.logIn(endpoints.dropFirst()) }
                 self.finish(.failure(error))
             case .success(let login): self.loggedIn(login)
@@ -113,7 +112,7 @@ package final class Opening {
         }
     }
 
-    /// All of it goes at once; the first that fails counts.
+    /// Pipelines the statements and reports the first failure.
     private func setUp(_ connection: MariaDBConnection, _ statements: [String]) {
         guard let last = statements.indices.last else { return finish(.success(connection)) }
         for (index, statement) in statements.enumerated() {
@@ -126,13 +125,13 @@ package final class Opening {
         }
     }
 
-    private func tookTooLong() {
+    private func timedOut() {
         login?.cancel()
         packetLogin?.cancel()
         finish(.failure(relay == nil ? .connectTimedOut : .clientGone))
     }
 
-    /// Gives up: nothing of it stays open, and `done` is not called.
+    /// Aborts the attempt and closes everything that it opened. `done` is not called.
     package func cancel() {
         guard done != nil else { return }
         done = nil

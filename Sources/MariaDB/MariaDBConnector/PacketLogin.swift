@@ -3,7 +3,7 @@ import Glibc
 import MySQLProtocol
 import SystemIO
 
-/// One login in packets of our own: for a client that answers the server's questions itself, or for an account whose password's hash is all that is known.
+/// Performs one login without libmariadb, for a client that answers the challenges itself or an account known only by its password hash.
 final class PacketLogin: ChannelHandler {
     private static let capabilities: Capabilities = [
         .longFlag, .protocol41, .transactions, .secureConnection, .multiResults, .preparedMultiResults, .pluginAuth, .connectAttributes,
@@ -21,7 +21,7 @@ final class PacketLogin: ChannelHandler {
     private var done: ((Result<LoggedIn, DatabaseError>) -> Void)?
     private(set) var shown = RelayedAnswer()
 
-    /// `done` is called once, possibly before `start()` returns, unless `cancel()` came first.
+    /// `done` is called once, possibly before `start()` returns, unless `cancel()` comes first.
     init(_ loop: EventLoop, _ target: DatabaseTarget, _ relay: (any LoginRelay)?, done: @escaping (Result<LoggedIn, DatabaseError>) -> Void) {
         (self.loop, self.target, self.relay, self.done) = (loop, target, relay, done)
         isRelayed = relay != nil
@@ -59,7 +59,7 @@ final class PacketLogin: ChannelHandler {
         if let header = target.proxyHeader { channel.write(header) }
     }
 
-    // MARK: The server
+    // MARK: Server packets
 
     func received(_ bytes: UnsafeRawBufferPointer) {
         packets.append(bytes)
@@ -73,7 +73,7 @@ final class PacketLogin: ChannelHandler {
     private func perform(_ action: LoginExchange.Action) {
         switch action {
         case .send(let bytes): channel?.write(bytes)
-        case .sendSecurely(let wish, let bytes): secure(after: wish, bytes)
+        case .sendSecurely(let tlsRequest, let bytes): secure(after: tlsRequest, bytes)
         case .ask(let question): ask(question)
         case .accepted(let status): accepted(status)
         case .refused(let error): finish(.failure(DatabaseError(error)))
@@ -81,9 +81,9 @@ final class PacketLogin: ChannelHandler {
         }
     }
 
-    private func secure(after wish: [UInt8], _ bytes: [UInt8]) {
+    private func secure(after tlsRequest: [UInt8], _ bytes: [UInt8]) {
         guard let agreement = target.account.agreement, let secure = target.secure else { return finish(.failure(.malformed)) }
-        channel?.write(wish)
+        channel?.write(tlsRequest)
         do throws(TransportError) { channel?.secure(by: try secure(agreement)) } catch { return finish(.failure(.notEncrypted("\(error)"))) }
         channel?.write(bytes)
     }
@@ -127,7 +127,7 @@ final class PacketLogin: ChannelHandler {
         done?(result)
     }
 
-    /// Gives up; `done` is not called.
+    /// Aborts the login without calling `done`.
     func cancel() {
         done = nil
         dialer?.cancel()

@@ -1,34 +1,34 @@
 import EventLoop
 import Synchronization
 
-/// What the pools of several loops take of one database's connections, in sum; who of them is next is for `PoolPlaces` to say.
+/// The connection limit shared by the pools of all event loops for one database. `PoolPlaces` decides which pool is served next.
 ///
-/// A connection has a place from the moment it is being opened until it is closed, whether it is in use or idle.
+/// A connection occupies a slot from the start of its connection attempt until it is closed, whether it is in use or idle.
 package final class PoolBudget: Sendable {
     private struct State {
         var places: PoolPlaces
-        /// Has a pool look again: there may be something for its callers, or others need one of its idle connections.
+        /// Wakes each pool, because a slot may be free for its callers or another pool needs the slot of one of its idle connections.
         var looks: [LoopCallback] = []
-        /// Pools that were told so, and have not looked yet.
-        var told: Set<Int> = []
+        /// The pools that have a wake-up pending.
+        var notified: Set<Int> = []
         var waiting = 0
         var lanes = 0
         var besides = 0
 
-        /// Whom to call for that, once the lock is open.
-        mutating func tell(_ isMeant: (Int) -> Bool) -> [LoopCallback] {
-            looks.indices.filter { isMeant($0) && told.insert($0).inserted }.map { looks[$0] }
+        /// Marks the matching pools as notified and returns their callbacks, which must be called after the lock is released.
+        mutating func notify(_ isMeant: (Int) -> Bool) -> [LoopCallback] {
+            looks.indices.filter { isMeant($0) && notified.insert($0).inserted }.map { looks[$0] }
         }
 
-        /// Something has become free.
-        mutating func tellLacking() -> [LoopCallback] {
+        /// Returns the callbacks of the waiting pools, after capacity has become free.
+        mutating func notifyWaitingPools() -> [LoopCallback] {
             guard places.lacking > 0 else { return [] }
             let places = places
-            return tell { places.lacks($0) }
+            return notify { places.lacks($0) }
         }
     }
 
-    /// Connections whose statement nobody waits for any more may be so many beyond the pools': the database has room for them.
+    /// The number of connections allowed beyond the pool limit for statements that no client waits for. The database has room for them.
     package static let besidesMax = 32
 
     private let state: Mutex<State>
@@ -40,15 +40,15 @@ package final class PoolBudget: Sendable {
         set {
             change {
                 $0.places.connectionsMax = newValue
-                return $0.tellLacking()
+                return $0.notifyWaitingPools()
             }
         }
     }
 
-    /// Connections that callers hold, or that are being opened for them.
+    /// The number of connections that callers hold or that are being opened for them.
     package var inUse: Int { state.withLock(\.places.busy) }
     package var idle: Int { state.withLock { $0.places.taken - $0.places.busy } }
-    /// Callers that wait.
+    /// The number of waiting callers.
     package var waiting: Int { state.withLock(\.waiting) }
 
     private func change(_ body: (inout State) -> [LoopCallback]) { for look in state.withLock({ body(&$0) }) { look.call() } }
@@ -64,12 +64,12 @@ package final class PoolBudget: Sendable {
 
     func wait(_ change: Int) { state.withLock { $0.waiting += change } }
 
-    /// That pool looks now: whatever comes from here on it is told again.
-    func looks(_ pool: Int) { state.withLock { _ = $0.told.remove(pool) } }
+    /// Clears the pool's pending wake-up, so that any later change notifies it again.
+    func looks(_ pool: Int) { state.withLock { _ = $0.notified.remove(pool) } }
 
-    // MARK: Places
+    // MARK: Slots
 
-    /// A place for one more connection; false: all are taken.
+    /// Acquires a slot for one more connection. Returns false if none is free.
     func takePlace() -> Bool { state.withLock { $0.places.takePlace() } }
 
     var hasPlace: Bool { state.withLock { $0.places.taken < $0.places.connectionsMax } }
@@ -77,14 +77,14 @@ package final class PoolBudget: Sendable {
     func leavePlace() {
         change {
             $0.places.leavePlace()
-            return $0.tellLacking()
+            return $0.notifyWaitingPools()
         }
     }
 
-    /// An idle connection is in the way of another pool's callers.
+    /// Whether another pool's callers need an idle connection to be closed.
     func needsPlace(besides pool: Int) -> Bool { state.withLock { $0.places.needsPlace(besides: pool) } }
 
-    /// Notes what a pool lacks for its callers. True where some of it can be had by now.
+    /// Records the connections that a pool's callers are waiting for. Returns true instead if one of them is available now.
     func note(_ wants: [PoolPlaces.Want], of pool: Int) -> Bool {
         let nowMs = EventLoop.nowMs()
         var isThere = false
@@ -95,10 +95,10 @@ package final class PoolBudget: Sendable {
                 return []
             }
             state.places.note(wants, of: pool, nowMs: nowMs)
-            // An idle connection is in the way, or this pool was in the way of others.
-            if state.places.needsPlace(besides: nil) { return state.tell { $0 != pool } }
+            // Wake the other pools if an idle connection must be closed, or if they were queued behind this pool.
+            if state.places.needsPlace(besides: nil) { return state.notify { $0 != pool } }
             let places = state.places
-            return hasPlace ? state.tell { $0 != pool && places.isNext($0, nowMs: nowMs) } : []
+            return hasPlace ? state.notify { $0 != pool && places.isNext($0, nowMs: nowMs) } : []
         }
         return isThere
     }
@@ -109,7 +109,7 @@ package final class PoolBudget: Sendable {
 
     func isFree(_ want: PoolPlaces.Want) -> Bool { state.withLock { $0.places.isFree(want) } }
 
-    /// Whether a pool may have one more connection for that. Where another goes first, that one is told.
+    /// Whether the pool may use one more connection for `want`. If another pool has priority, that pool is notified.
     func mayTake(_ want: PoolPlaces.Want, _ pool: Int) -> Bool {
         var may = false
         change { state in
@@ -118,17 +118,17 @@ package final class PoolBudget: Sendable {
                 may = true
                 return []
             }
-            return state.tell { $0 == first }
+            return state.notify { $0 == first }
         }
         return may
     }
 
-    /// A pool's callers hold one more connection of an account, or one less.
+    /// Adjusts the number of connections that a pool's callers hold for an account.
     func use(_ pool: Int, _ account: DatabaseAccount, _ change: Int) {
         let nowMs = EventLoop.nowMs()
         self.change {
             $0.places.use(pool, account, change, nowMs: nowMs)
-            return change < 0 ? $0.tellLacking() : []
+            return change < 0 ? $0.notifyWaitingPools() : []
         }
     }
 
@@ -136,14 +136,14 @@ package final class PoolBudget: Sendable {
 
     // MARK: Lanes
 
-    /// Lanes take no more than a quarter of the places.
+    /// Lanes may use at most a quarter of the slots.
     var hasRoomForLane: Bool { state.withLock { $0.lanes < $0.places.connectionsMax / 4 } }
     package var lanes: Int { state.withLock(\.lanes) }
     func lane(_ change: Int) { state.withLock { $0.lanes += change } }
 
-    // MARK: Beside the pools
+    // MARK: Overflow slots
 
-    /// A place among those beyond the pools'; false: all are taken.
+    /// Acquires an overflow slot beyond the pool limit. Returns false if none is free.
     package func enterBesides() -> Bool {
         state.withLock { state in
             guard state.besides < Self.besidesMax else { return false }
@@ -155,7 +155,7 @@ package final class PoolBudget: Sendable {
     package func leaveBesides() { state.withLock { $0.besides -= 1 } }
 }
 
-/// How often accounts' rights changed: connections that were opened before serve nobody any more, on any loop.
+/// Counts privilege changes. No loop reuses a connection that was opened before the latest change.
 package final class RightsAge: Sendable {
     private let age = Atomic<UInt64>(0)
 

@@ -1,34 +1,34 @@
 import EventLoop
 
-/// An account that a login of its own is to prove, and what that login is to be asked.
+/// A queued request to authenticate an account with a new login.
 struct AccountProof {
     let ticket: PoolTicket
     let account: DatabaseAccount
-    /// A statement that leaves nothing behind.
+    /// A statement without side effects to run after the login.
     let question: String?
     let timer: TimerID
-    /// The client answers the server itself.
+    /// Set if the client answers the server's challenges itself.
     var relay: (any LoginRelay)?
-    /// Hears why there is no such login, or what came of it.
+    /// Receives the result of the login.
     let done: (Result<ProvenLogin, PoolError>) -> Void
 }
 
-/// A login that the server took.
+/// A login that the server accepted.
 package struct ProvenLogin {
-    /// As whom others can log in like it.
+    /// The account with which further connections can be opened.
     package let account: DatabaseAccount
-    /// What the server said against the question; nil where it ran, or none was asked.
+    /// The error of the check statement, or nil if it succeeded or there was none.
     let answer: DatabaseError?
-    /// Where nobody can: the login itself, which is the caller's.
+    /// The login's own connection, if the pool cannot open another like it. The caller owns it.
     package let connection: MariaDBConnection?
-    /// The password alone decides whether the account may log in: no limit, no end, no certificate.
+    /// Whether only the password decides the login: the account has no resource limit, expiry or certificate requirement.
     package let isByPasswordAlone: Bool
 }
 
-/// Somebody who waits for a connection.
+/// A caller that is waiting for a connection.
 struct PoolWaiter {
     let ticket: PoolTicket
-    /// Nil: the target's.
+    /// Nil for the target's default account.
     let account: DatabaseAccount?
     let database: [UInt8]?
     let timer: TimerID

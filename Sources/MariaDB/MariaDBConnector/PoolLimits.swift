@@ -1,23 +1,23 @@
-/// Why the pool could not give a connection.
+/// The reason that the pool could not provide a connection.
 package enum PoolError: Error, Sendable {
-    /// The database can't be reached; the last reason, where one is known.
+    /// The database is unreachable. The value is the last error, if known.
     case databaseDown(DatabaseError?)
     /// The database refused this account.
     case refused(DatabaseError)
-    /// Every connection stayed in use for as long as a caller may wait.
+    /// All connections stayed in use until the wait timed out.
     case exhausted(connectionsMax: Int)
-    /// The account has as many as one may have; the others are kept for other accounts.
+    /// The account has used up its share. The remaining connections are reserved for other accounts.
     case accountFull(connections: Int, of: Int)
     case closed
 }
 
-/// What a pool may take.
+/// The limits and timeouts of a pool.
 package struct PoolLimits: Sendable {
     package var connectionsMax: Int
-    /// Idle connections are closed after this.
+    /// The time after which an idle connection is closed.
     package var idleMs: Int
     package var waitersMax: Int
-    /// How long a caller waits for a connection.
+    /// The longest time that a caller waits for a connection.
     package var waitMs: Int
 
     package init(connectionsMax: Int, idleMs: Int, waitersMax: Int = 100_000, waitMs: Int = 10_000) {
@@ -28,7 +28,7 @@ package struct PoolLimits: Sendable {
     }
 }
 
-/// Names a caller that waits for a connection.
+/// Identifies a caller that is waiting for a connection.
 package struct PoolTicket: Hashable, Sendable {
     let number: UInt64
 }

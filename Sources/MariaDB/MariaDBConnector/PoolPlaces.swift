@@ -1,33 +1,33 @@
-/// Which of several pools may have the next of one database's connections.
+/// Allocates one database's connection slots among several pools.
 ///
-/// A pool lets another go first that waits and holds fewer, or holds as many and waits for longer: so a busy pool doesn't starve the others.
+/// A waiting pool has priority if it holds fewer connections, or as many and has waited longer, so a busy pool cannot starve the others.
 struct PoolPlaces {
-    /// For whom a pool lacks a connection.
+    /// A pool's request for a connection.
     struct Want: Equatable {
-        /// Nil: a login, which is in nobody's share.
+        /// Nil for a login, which no account's share limits.
         let account: DatabaseAccount?
         var isDefault = false
     }
 
     private struct Pool {
-        /// Connections that its callers hold, or that are being opened for them.
+        /// The number of connections that the pool's callers hold or that are being opened for them.
         var held = 0
         var wants: [Want] = []
-        /// When it began to lack one, or was given one last.
+        /// The time at which the pool began to wait or last received a connection.
         var sinceMs = 0
     }
 
-    /// Pools with equally many connections take turns no more often: each time a connection is closed and another one opened.
+    /// The minimum interval at which pools with equally many connections take turns. Each turn closes one connection and opens another.
     static let patienceMs = 50
 
     var connectionsMax: Int
-    /// Connections that are open or being opened.
+    /// The number of connections that are open or being opened.
     private(set) var taken = 0
-    /// Of these, what all pools' callers hold.
+    /// The number of those connections that callers hold, in all pools.
     private(set) var busy = 0
     private(set) var shares = PoolShares()
     private var pools: [Pool] = []
-    /// How many pools lack something.
+    /// The number of pools that are waiting for a connection.
     private(set) var lacking = 0
 
     init(connectionsMax: Int) { self.connectionsMax = connectionsMax }
@@ -39,12 +39,12 @@ struct PoolPlaces {
 
     func lacks(_ pool: Int) -> Bool { !pools[pool].wants.isEmpty }
 
-    /// There is something for a pool that lacks it, and nobody goes first.
-    func isNext(_ pool: Int, nowMs: Int) -> Bool { canBeHelped(pool) && first(before: pool, nowMs: nowMs) == nil }
+    /// Whether one of the pool's requests can be served and no other pool has priority.
+    func isNext(_ pool: Int, nowMs: Int) -> Bool { canBeServed(pool) && first(before: pool, nowMs: nowMs) == nil }
 
-    private func canBeHelped(_ pool: Int) -> Bool { pools[pool].wants.contains(where: isFree) }
+    private func canBeServed(_ pool: Int) -> Bool { pools[pool].wants.contains(where: isFree) }
 
-    // MARK: Places
+    // MARK: Slots
 
     mutating func takePlace() -> Bool {
         guard taken < connectionsMax else { return false }
@@ -54,7 +54,7 @@ struct PoolPlaces {
 
     mutating func leavePlace() { taken -= 1 }
 
-    /// A pool's callers hold one more connection, or one less.
+    /// Adjusts the number of connections that a pool's callers hold.
     mutating func use(_ pool: Int, _ account: DatabaseAccount, _ change: Int, nowMs: Int) {
         busy += change
         shares.count(account, change)
@@ -62,33 +62,33 @@ struct PoolPlaces {
         if change > 0 { pools[pool].sinceMs = nowMs }
     }
 
-    // MARK: Who is next
+    // MARK: Priority
 
-    /// Whether there is a connection for that, whichever pool asks.
+    /// Whether the limits allow a connection for this request, regardless of the pool.
     func isFree(_ want: Want) -> Bool {
         let free = connectionsMax - busy
         guard let account = want.account, !want.isDefault else { return free > 0 }
         return shares.mayGrow(account, free: free)
     }
 
-    /// The pool that goes first where `pool` wants one more; nil: it may have it.
+    /// Returns a pool that has priority over `pool`, or nil if `pool` may have another connection.
     func first(before pool: Int, nowMs: Int) -> Int? {
         guard lacking > 0 else { return nil }
         let own = pools[pool]
         let sinceMs = own.wants.isEmpty ? nowMs : own.sinceMs
         return pools.indices.first { other in
-            guard other != pool, canBeHelped(other) else { return false }
+            guard other != pool, canBeServed(other) else { return false }
             let held = pools[other].held
             return held < own.held || held == own.held && pools[other].sinceMs + Self.patienceMs < sinceMs
         }
     }
 
-    /// A pool, other than that, needs an idle connection closed.
+    /// Whether a pool other than `pool` needs an idle connection to be closed.
     func needsPlace(besides pool: Int?) -> Bool {
-        lacking > 0 && taken >= connectionsMax && pools.indices.contains { $0 != pool && canBeHelped($0) }
+        lacking > 0 && taken >= connectionsMax && pools.indices.contains { $0 != pool && canBeServed($0) }
     }
 
-    /// Notes what a pool lacks.
+    /// Records a pool's outstanding requests.
     mutating func note(_ wants: [Want], of pool: Int, nowMs: Int) {
         let old = pools[pool].wants
         if old.isEmpty, !wants.isEmpty { pools[pool].sinceMs = nowMs }

@@ -1,13 +1,13 @@
 import EventLoop
 
-/// Logins that prove who a client is.
+/// Logins that authenticate a client.
 extension ConnectionPool {
-    /// Proves an account by a login of its own, never by a connection that is there already; that is closed again, since it counts against the account's limit.
+    /// Authenticates an account with a new login, never a pooled connection, then closes it because it counts against the account's limit.
     ///
-    /// Only a password proves a client: accounts that the server trusts for the node's own sake, and the node's accounts, are refused.
+    /// Only a password authenticates a client: the node's own accounts, and accounts that trust the node's process, are refused.
     /// - Parameters:
-    ///   - question: a statement that leaves nothing behind, run by that login: what the account may do now, roles and PUBLIC counted, the server says.
-    ///   - done: hears why there is no such login, or what the server said against the question, nil where it ran.
+    ///   - question: a statement without side effects, with which the server checks the current privileges, including roles and PUBLIC.
+    ///   - done: receives the login failure, or else the error of `question`, which is nil if the statement succeeded.
     package func prove(
         _ account: DatabaseAccount, asking question: String? = nil, done: @escaping (Result<DatabaseError?, PoolError>) -> Void
     ) {
@@ -19,8 +19,8 @@ extension ConnectionPool {
         }
     }
 
-    /// The same for a client that answers the server's questions itself; the connection then serves as any other.
-    /// The node's own system user may have a `unix_socket` account, too.
+    /// Authenticates a client that may answer the server's challenges itself. The connection then joins the pool. A client that runs as the
+    /// node's system user may also use a `unix_socket` account.
     package func logIn(_ account: DatabaseAccount, _ relay: (any LoginRelay)?, done: @escaping (Result<ProvenLogin, PoolError>) -> Void) {
         prove(account, nil, relay, done)
     }
@@ -43,14 +43,14 @@ extension ConnectionPool {
         target.account = proof.account
         budget.use(number, proof.account.owner, 1)
         let age = rightsAge
-        // Strong: until it is answered the connection is the check's.
+        // Capture self strongly: the check owns the connection until it has completed.
         MariaDBConnection.open(loop, target, relay: proof.relay) { [self] result in
             switch result {
             case .success(let connection):
                 connection.rightsAge = age
                 retry.reached()
                 ClientAccount.check(connection, asking: proof.question, isNodesUser: proof.relay?.isNodesUser ?? false) { [self] found in
-                    // What is known of the account by now makes it another one for the pool.
+                    // The check may have added the password hash to the account, which changes its key in the pool.
                     budget.use(number, proof.account.owner, -1)
                     use(connection)
                     let kept = connection.isIrreplaceable ? connection : nil

@@ -1,4 +1,4 @@
-/// Callers of a pool that wait, in their order, and the connections that are being opened for them.
+/// A pool's waiting callers, in order of arrival, and the connections that are being opened for them.
 struct PoolQueue {
     private(set) var waiters: [PoolWaiter] = []
     private(set) var opening = 0
@@ -28,11 +28,11 @@ struct PoolQueue {
         beingOpened[account] = beingOpened[account].flatMap { $0 > 1 ? $0 - 1 : nil }
     }
 
-    /// Where there is none for anybody, what the others wait for is not looked at.
+    /// If no account can have a connection, the search stops after this many waiters.
     private static let refusedMax = 256
 
-    /// The first caller for whom no connection is being opened yet, and whose account may have one; else the accounts that lack one.
-    /// - Parameter hasFree: whether any account may have one.
+    /// Returns the first waiter that has no connection attempt yet and whose account may have one, or else the accounts that must wait.
+    /// - Parameter hasFree: whether any account may have a connection.
     func next(_ ownAccount: DatabaseAccount, mayTake: (DatabaseAccount) -> Bool, hasFree: () -> Bool) -> (
         waiter: PoolWaiter?, lacking: [DatabaseAccount]
     ) {

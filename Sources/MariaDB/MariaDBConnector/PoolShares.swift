@@ -1,11 +1,11 @@
-/// How many connections of a pool each account has.
+/// Counts each account's connections and limits its share of the pool.
 ///
-/// One account takes four fifths of the pool at most, the next one four fifths of what is left, and so on: so none can shut the others out.
+/// One account gets at most four fifths of the pool, the next four fifths of the rest, and so on, so no account can starve the others.
 ///
 /// Source: Choudhury and Hahne, Dynamic queue length thresholds for shared-memory packet switches (1998)
 struct PoolShares {
-    /// An account may have so many for each that is left.
-    private static let ofFree = 4
+    /// An account may hold this many connections for each one that remains free.
+    private static let perFreeConnection = 4
 
     private var taken: [DatabaseAccount: Int] = [:]
 
@@ -16,9 +16,9 @@ struct PoolShares {
         taken[account] = now == 0 ? nil : now
     }
 
-    /// Whether it may have another of the `free` ones.
+    /// Whether the account may take one of the `free` connections.
     func mayGrow(_ account: DatabaseAccount, free: Int) -> Bool {
         let own = self[account]
-        return own == 0 ? free > 0 : own + 1 <= Self.ofFree * (free - 1)
+        return own == 0 ? free > 0 : own + 1 <= Self.perFreeConnection * (free - 1)
     }
 }

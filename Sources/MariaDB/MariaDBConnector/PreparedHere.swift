@@ -1,29 +1,29 @@
 import MySQLProtocol
 
-/// A statement that a connection has prepared, or is about to.
+/// A statement that a connection has prepared or is preparing.
 final class PreparedOnServer {
-    /// The one that was prepared last, whatever its number is: so it can be run before that is known.
+    /// The ID that denotes the most recently prepared statement, which lets EXECUTE be sent before the real ID is known.
     static let last: UInt32 = .max
 
     var id = PreparedOnServer.last
-    /// As the server described them last: it does so again only where they have changed.
+    /// The cached column metadata. The server resends it only when it changes.
     var columns: [ColumnDefinition] = []
     var failure: DatabaseError?
-    /// Its rows are fetched by and by.
+    /// Whether the statement has an open cursor.
     var hasCursor = false
     let key: PreparedHere.Key
 
     init(_ key: PreparedHere.Key) { self.key = key }
 }
 
-/// What a connection has prepared, by all that a text's meaning depends on: sessions come and go, and prepare the same again and again.
+/// A connection's LRU cache of prepared statements, keyed by everything that affects their meaning. Sessions often prepare the same text.
 struct PreparedHere {
     struct Key: Hashable {
         let sql: [UInt8]
         let database: [UInt8]?
         let sqlMode: String?
         let charset: String?
-        /// Of one that may have a cursor: the client's number of it.
+        /// The client's statement ID, for a statement that may open a cursor.
         var cursor: UInt32?
 
         func hash(into hasher: inout Hasher) { sql.withUnsafeBytes { hasher.combine(bytes: $0) } }
@@ -33,7 +33,7 @@ struct PreparedHere {
 
     private var known: [Key: (statement: PreparedOnServer, used: UInt64)] = [:]
     private var uses: UInt64 = 0
-    /// Those that one session has, or had, cursors of.
+    /// The statements for which the current session has or had a cursor, by the client's statement ID.
     private(set) var withCursors: [UInt32: PreparedOnServer] = [:]
 
     mutating func find(_ key: Key) -> PreparedOnServer? {
@@ -44,7 +44,7 @@ struct PreparedHere {
         return known.values[found].statement
     }
 
-    /// Gives what it replaces, or what was not used for longest: that is to be closed.
+    /// Stores a statement and returns the replaced or least recently used one, which the caller must close.
     mutating func keep(_ statement: PreparedOnServer) -> PreparedOnServer? {
         if let cursor = statement.key.cursor { return withCursors.updateValue(statement, forKey: cursor) }
         uses += 1
@@ -65,7 +65,7 @@ extension PreparedHere {
     }
 }
 
-/// What a request's reply is like.
+/// The kind of a request, which determines the format of its reply.
 enum RequestKind {
     case query
     case preparation(PreparedOnServer)
@@ -74,7 +74,7 @@ enum RequestKind {
     case fieldList
 }
 
-/// The protocol's commands that are sent to a server.
+/// The protocol's command codes.
 enum Command {
     static let quit: UInt8 = 0x01
     static let query: UInt8 = 0x03
@@ -86,16 +86,16 @@ enum Command {
     static let reset: UInt8 = 0x1f
 }
 
-/// Statements whose values come apart from their text.
+/// Server-side prepared statements.
 extension MariaDBConnection {
     func prepare(_ sql: [UInt8], _ sink: any ResultSink) {
         send(Command.prepare, sql, .preparation(PreparedOnServer(key(sql, in: database))), sink)
     }
 
-    /// Runs it with these values; prepares it first where that was not done on this connection.
+    /// Executes the statement with `values`, preparing it first if this connection has not done so.
     func execute(_ sql: [UInt8], with values: StatementValues, _ sink: any ResultSink) {
-        let place = values.database ?? database
-        var key = key(sql, in: place)
+        let schema = values.database ?? database
+        var key = key(sql, in: schema)
         key.cursor = values.cursor
         let statement = preparedHere.find(key) ?? prepareFirst(key, sink)
         var id: [UInt8] = []
@@ -110,21 +110,21 @@ extension MariaDBConnection {
         send(values.kind.rawValue, id, .execution(statement), sink)
     }
 
-    /// Both go at once: the server runs what it has prepared last.
+    /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared statement.
     private func prepareFirst(_ key: PreparedHere.Key, _ sink: any ResultSink) -> PreparedOnServer {
         let statement = PreparedOnServer(key)
         let here = database
-        if let place = key.database, place != here { query(SQLText.use(place)) { _ in } }
+        if let schema = key.database, schema != here { query(SQLText.use(schema)) { _ in } }
         send(Command.prepare, key.sql, .preparation(statement), IgnoredReply())
-        if let here, let place = key.database, place != here { query(SQLText.use(here)) { _ in } }
+        if let here, let schema = key.database, schema != here { query(SQLText.use(here)) { _ in } }
         return statement
     }
 
-    private func key(_ sql: [UInt8], in place: [UInt8]?) -> PreparedHere.Key {
-        PreparedHere.Key(sql: sql, database: place, sqlMode: sqlMode, charset: variables["character_set_client"])
+    private func key(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedHere.Key {
+        PreparedHere.Key(sql: sql, database: schema, sqlMode: sqlMode, charset: variables["character_set_client"])
     }
 
-    /// The server has prepared it.
+    /// Caches a statement that the server has prepared and closes the one that it evicts.
     func keep(_ statement: PreparedOnServer) { if let old = preparedHere.keep(statement) { close(old) } }
 
     private func close(_ statement: PreparedOnServer) {
@@ -144,14 +144,14 @@ extension MariaDBConnection {
     }
 
     package func hasCursor(_ statement: UInt32) -> Bool { preparedHere.withCursors[statement] != nil }
-    /// Some have rows that are not fetched.
+    /// Whether any cursor has unfetched rows.
     package var hasOpenCursors: Bool { preparedHere.withCursors.values.contains(where: \.hasCursor) }
     package func closeCursor(_ statement: UInt32) { if let own = preparedHere.takeCursor(statement) { close(own) } }
-    /// Whoever has the connection next knows none of them.
+    /// Closes all cursors, so that the connection's next user inherits none.
     package func closeCursors() { for own in preparedHere.takeCursors() { close(own) } }
 }
 
-/// What comes of it is told with the request behind it.
+/// Discards the reply to a pipelined PREPARE. The following request reports any failure.
 private final class IgnoredReply: ResultSink {
     func columns(_ columns: [ColumnDefinition]) {}
     func row(_ row: borrowing ResultRow) -> Bool { true }

@@ -2,56 +2,56 @@ package import ClusterModel
 import EventLoop
 package import MySQLProtocol
 
-/// One row, valid during the call it is handed over in.
+/// One row, valid only during the call that receives it.
 package struct ResultRow {
-    /// In the database's own form.
+    /// The row in the server's wire format.
     package let payload: UnsafeRawBufferPointer
 
     package init(payload: UnsafeRawBufferPointer) { self.payload = payload }
 
-    /// Calls `body` with each field in turn; nil for SQL NULL.
+    /// Calls `body` with each field in turn, passing nil for SQL NULL.
     @inline(__always)
     package func forEachField(_ body: (UnsafeRawBufferPointer?) -> Void) { RowFields.forEach(payload, body) }
 }
 
-/// How one result of a statement ended.
+/// The status at the end of one result of a statement.
 package struct ResultSummary: Sendable {
-    /// Rows changed; of a result set, nothing.
+    /// The number of affected rows. Zero for a result set.
     package var affected: UInt64 = 0
     package var insertID: UInt64 = 0
     package var warnings: UInt32 = 0
     package var status: ServerStatus = []
-    /// What it did, in words.
+    /// The server's human-readable info string.
     package var info: [UInt8] = []
-    /// What the statement's commit was given.
+    /// The GTID of the statement's commit.
     package var gtid: GTID?
-    /// The server says that something of the session changed.
+    /// Whether the server reported a change of session state.
     package var changedSession = false
-    /// What the server told of that, as it stands in its packet.
+    /// The raw session tracking data from the server's packet.
     package var session: [UInt8] = []
-    /// Another result of the same request follows.
+    /// Whether another result of the same request follows.
     package var more = false
 }
 
-/// Takes what a statement gives back.
+/// Receives the reply to a statement.
 package protocol ResultSink: AnyObject {
-    /// A result set begins.
+    /// Called at the start of a result set.
     func columns(_ columns: [ColumnDefinition])
-    /// A row; false asks for a pause, until the connection's `resume()`.
+    /// Receives a row. Returns false to pause until the connection's `resume()`.
     func row(_ row: borrowing ResultRow) -> Bool
-    /// A piece of a row that is too large to be handed over in one turn of the loop; false asks for a pause.
+    /// Receives a piece of a row that is too large for one iteration of the event loop. Returns false to pause.
     func piece(_ piece: PayloadPiece) -> Bool
-    /// Whether it takes large rows piece by piece; else it is given them whole.
+    /// Whether the sink accepts large rows in pieces. Otherwise it receives them whole.
     var takesPieces: Bool { get }
-    /// The statement is prepared: what it takes and gives. Its end follows.
+    /// Receives the parameters and columns of a prepared statement. `ended` follows.
     func prepared(_ statement: PreparedStatement)
-    /// The statement reads a file, which `MariaDBConnection.send(file:)` hands over; its end follows.
+    /// Called when the statement requests a file, to be sent with `MariaDBConnection.send(file:)`. The statement's result follows.
     func wantsFile(_ name: [UInt8])
-    /// How far a long statement is, as the server told it.
+    /// Receives the server's raw progress report for a long statement.
     func progress(_ report: [UInt8])
-    /// A result ended: a result set when `columns` came before it, else a statement without one.
+    /// Called at the end of each result. The result had a result set if `columns` was called before.
     func ended(_ summary: ResultSummary)
-    /// The statement failed; nothing follows.
+    /// Called if the statement fails. No further calls follow.
     func failed(_ error: DatabaseError)
 }
 

@@ -1,6 +1,6 @@
 import EventLoop
 
-/// Pauses, each twice as long as the one before, between attempts to reach a database.
+/// Exponential backoff between attempts to connect to a database.
 final class RetryPause {
     private static let firstMs = 20
     private static let lastMs = 1000
@@ -8,13 +8,13 @@ final class RetryPause {
     private let loop: EventLoop
     private var milliseconds = firstMs
     private var timer: TimerID?
-    /// Why the last attempt failed; nil: it did not.
+    /// The error of the last attempt, or nil if it succeeded.
     private(set) var error: DatabaseError?
     var isOn: Bool { timer != nil }
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// The next pause is a short one.
+    /// Resets the delay to its minimum.
     func startOver() { milliseconds = Self.firstMs }
 
     func reached() {
@@ -22,7 +22,7 @@ final class RetryPause {
         startOver()
     }
 
-    /// `next` is called after the pause; not where one is on already.
+    /// Records a failure and calls `next` after the delay, unless a retry is already scheduled.
     func failed(_ error: DatabaseError, next: @escaping () -> Void) {
         self.error = error
         guard timer == nil else { return }

@@ -1,10 +1,10 @@
-/// Small pieces of SQL of the node's own.
+/// Builds fragments of the node's own SQL.
 package enum SQLText {
-    /// `USE` of a database whose name may hold anything.
+    /// Returns a `USE` statement for an arbitrary database name.
     package static func use(_ database: [UInt8]) -> [UInt8] { Array("USE ".utf8) + quoted(name: database) }
 
-    /// A string that may hold anything, in hexadecimal: it reads the same in every sql_mode.
-    /// - Parameter charset: what the text is in.
+    /// Returns a hexadecimal string literal, which can hold any bytes and means the same in every `sql_mode`.
+    /// - Parameter charset: the character set of `text`.
     package static func literal(_ text: [UInt8], in charset: String = "utf8mb4") -> String {
         let digits = Array("0123456789abcdef".unicodeScalars)
         var hexadecimal = "_\(charset) x'"
@@ -15,19 +15,19 @@ package enum SQLText {
         return hexadecimal + "'"
     }
 
-    /// In capitals, one space between them. Comments are none of its business: a text that begins with one has other first words.
+    /// Returns the first words in upper case, separated by single spaces. Leading SQL comments are not skipped.
     package static func firstWords(_ count: Int, of sql: [UInt8]) -> String {
         let words = sql.prefix(64).split { $0 <= 0x20 || $0 == UInt8(ascii: ";") || $0 == UInt8(ascii: "(") }.prefix(count)
         return words.map { String(decoding: $0, as: UTF8.self).uppercased() }.joined(separator: " ")
     }
 
-    /// A name in whatever character set the connection has, between backquotes. The server reads that name, or finds a syntax error.
+    /// Quotes an identifier in the connection's character set. The server either reads exactly this name or reports a syntax error.
     ///
-    /// In gbk, big5 and sjis a backquote can be the second byte of a character, so behind a byte above 127 it may or may not count.
+    /// In gbk, big5 and sjis a backquote can be the second byte of a character, so it is ambiguous after a byte above 127.
     package static func quoted(name: [UInt8]) -> [UInt8] {
         let quote = UInt8(ascii: "`")
         if zip(name, name.dropFirst()).contains(where: { $0 >= 0x80 && $1 == quote }) { return Array("``*/ an ambiguous backquote in a name".utf8) }
-        // Where the closing one does not count, the one in the comment does.
+        // If the closing backquote is read as part of a character, the one in the SQL comment closes the name.
         let end = name.last ?? 0 >= 0x80 ? "`/*`*/" : "`"
         return [quote] + name.flatMap { $0 == quote ? [quote, quote] : [$0] } + end.utf8
     }

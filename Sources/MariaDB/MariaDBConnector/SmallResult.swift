@@ -1,7 +1,7 @@
 import EventLoop
 import MySQLProtocol
 
-/// A small result set of a statement of the node's own, as text.
+/// The small result set of an internal query, as text.
 package struct SmallResult: Sendable {
     package var columns: [String] = []
     package var rows: [[String?]] = []
@@ -10,7 +10,7 @@ package struct SmallResult: Sendable {
     /// The first field of the first row.
     package var first: String? { rows.first?.first.flatMap { $0 } }
 
-    /// A field of the first row.
+    /// The named field of the first row.
     package subscript(name: String) -> String? {
         guard let index = columns.firstIndex(of: name), let row = rows.first else { return nil }
         return row[index]
@@ -19,16 +19,16 @@ package struct SmallResult: Sendable {
     /// MYSQL_TYPE_TINY to MYSQL_TYPE_DOUBLE, LONGLONG, INT24, NEWDECIMAL
     private static let numbers: Set<UInt8> = [1, 2, 3, 4, 5, 8, 9, 246]
 
-    /// A field of the first row, as SQL has it: a number stays one.
+    /// Returns a field of the first row as an SQL literal. Numbers stay unquoted.
     package func literal(_ index: Int) -> String {
         guard let row = rows.first, let text = row[index] else { return "NULL" }
         return Self.numbers.contains(types[index]) ? text : SQLText.literal(Array(text.utf8))
     }
 }
 
-/// Gathers a result set in memory; of several results the last one with rows counts. A result beyond the limit is an error, never a shorter list.
+/// Collects a result set in memory, keeping the last one if there are several. Exceeding the size limit is an error and never truncates.
 final class CollectedRows: ResultSink {
-    /// Each row counts with its payload and `rowOverheadBytes`.
+    /// Each row counts as its payload size plus `rowOverheadBytes`.
     static let bytesMax = 128 << 20
     private static let rowOverheadBytes = 64
     /// ER_OUT_OF_RESOURCES

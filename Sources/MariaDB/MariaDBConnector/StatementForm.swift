@@ -1,14 +1,14 @@
-/// How a statement's text is run.
+/// The protocol command with which a statement is sent.
 package enum StatementForm: Sendable, Equatable {
-    /// As it is. Its results are text.
+    /// COM_QUERY: runs the text and returns rows in text format.
     case text
-    /// Not at all: the server tells what it takes and gives.
+    /// COM_STMT_PREPARE: describes the parameters and columns without running the statement.
     case preparation
-    /// With values that come apart from it. Its results are binary.
+    /// Executes a prepared statement with bound values and returns rows in binary format.
     case execution(StatementValues)
-    /// It is a table's name, a zero byte, and a pattern: what columns the table has is asked.
+    /// COM_FIELD_LIST: lists a table's columns. The text is the table name, a NUL byte and a pattern.
     case fieldList
-    /// Not again: the next rows of its cursor are wanted.
+    /// COM_STMT_FETCH: returns the next rows of the statement's cursor.
     case fetch(StatementCursor)
 
     package var isText: Bool { self == .text }
@@ -16,21 +16,21 @@ package enum StatementForm: Sendable, Equatable {
 }
 
 package struct StatementCursor: Sendable, Equatable {
-    /// The client's number of the statement: a session has one cursor for each.
+    /// The client's statement ID. A session has at most one cursor per statement.
     package let statement: UInt32
     package let rows: UInt32
 
     package init(statement: UInt32, rows: UInt32) { (self.statement, self.rows) = (statement, rows) }
 }
 
-/// What a client sends with a statement that it has prepared, as it stands on the wire behind the statement's number.
+/// The parameters of a prepared statement, in the wire format that follows the statement ID.
 ///
 /// Source: https://mariadb.com/kb/en/com_stmt_execute/
 package struct StatementValues: Sendable, Equatable {
     /// COM_STMT_EXECUTE or COM_STMT_BULK_EXECUTE.
     package enum Kind: UInt8, Sendable { case one = 0x17, bulk = 0xfa }
 
-    /// A value that came ahead, piece by piece.
+    /// A value that was sent beforehand with COM_STMT_SEND_LONG_DATA.
     package struct Long: Sendable, Equatable {
         package let parameter: UInt16
         package var bytes: [UInt8]
@@ -41,9 +41,9 @@ package struct StatementValues: Sendable, Equatable {
     package let kind: Kind
     package let payload: [UInt8]
     package let long: [Long]
-    /// The database that the session was in when it prepared the statement: there its tables are; nil: the one that it is in now.
+    /// The session's default database when it prepared the statement, which resolves the table names. Nil for the current database.
     package let database: [UInt8]?
-    /// The client's number of the statement, where it wants a cursor for the rows.
+    /// The client's statement ID, if the client requested a cursor.
     package let cursor: UInt32?
 
     package init(_ kind: Kind, payload: [UInt8], long: [Long] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {

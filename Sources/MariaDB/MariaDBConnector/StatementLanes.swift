@@ -1,28 +1,28 @@
 package import EventLoop
 
-/// How many connections are shared by statements under way at the same time, and how.
+/// The limits for lanes. A lane is a connection on which the statements of several sessions are pipelined.
 package struct LaneLimits: Sendable {
-    /// Connections for each account and database; a stalled one does not count.
+    /// The maximum number of lanes per account and database, not counting stalled ones.
     package var lanesMax = 4
-    /// The lanes that are filled first: with few statements on each, a lane spares fewer wake-ups.
+    /// The number of lanes that are filled first. A lane with few statements saves fewer wake-ups.
     package var lanesPreferred = 2
-    /// Statements under way on each of those before others are used.
+    /// The number of statements in flight on each preferred lane before the other lanes are used.
     package var crowdedAt = 32
-    /// Statements under way on one connection.
+    /// The maximum number of statements in flight on one lane.
     package var depthMax = 64
-    /// A lane that answers nothing for so long, to twice as long, is stalled.
+    /// A lane is stalled if it completes no statement for this long. Detection takes up to twice as long.
     package var stallMs = 50
 
     package init() {}
 }
 
-/// Short reads of many sessions on few connections, several on each at a time: that spares the database and this node most of their wake-ups.
+/// Pipelines the short reads of many sessions over a few connections (lanes), which saves the database and the node most of their wake-ups.
 ///
-/// The server answers a connection's statements in order, so a slow one holds up those behind it. Callers give only what has proven fast; what turns
-/// out slow all the same stalls its lane, which is then left to that one statement, and those behind it are run again elsewhere. So a statement may be
-/// run twice: it must change nothing.
+/// The server replies in order, so a slow statement blocks those behind it. Callers submit only statements that were fast before. If one
+/// stalls its lane anyway, it keeps that lane and the others are rerun elsewhere. A statement can thus run twice and must have no side
+/// effects.
 package final class StatementLanes {
-    private struct Place: Hashable {
+    private struct Key: Hashable {
         let account: DatabaseAccount?
         let database: [UInt8]?
     }
@@ -31,9 +31,9 @@ package final class StatementLanes {
     private let pool: ConnectionPool
     private let limits: LaneLimits
     private let budget: PoolBudget
-    private var groups: [Place: LaneGroup] = [:]
-    /// Sessions mostly stay where they are.
-    private var last: (place: Place, group: LaneGroup)?
+    private var groups: [Key: LaneGroup] = [:]
+    /// Caches the last lookup, because sessions rarely change their account or database.
+    private var last: (key: Key, group: LaneGroup)?
 
     package init(_ loop: EventLoop, _ pool: ConnectionPool, limits: LaneLimits = LaneLimits()) {
         self.loop = loop
@@ -42,40 +42,40 @@ package final class StatementLanes {
         budget = pool.budget
     }
 
-    /// Whether there is a lane of that account and database, or room for one: lanes take no more than a quarter of the pool.
+    /// Whether a lane exists for this account and database, or can be opened. Lanes use at most a quarter of the pool.
     package func isOpen(account: DatabaseAccount?, database: [UInt8]?) -> Bool {
         guard pool.waiting == 0 else { return false }
         if budget.hasRoomForLane { return true }
-        let place = Place(account: account, database: database)
-        return (last?.place == place ? last?.group : groups[place])?.hasLane ?? false
+        let key = Key(account: account, database: database)
+        return (last?.key == key ? last?.group : groups[key])?.hasLane ?? false
     }
 
-    /// Runs a statement on a lane of that account (nil: the pool's default one) and database.
+    /// Runs a job on a lane of `account` (nil for the pool's default account) and `database`.
     package func run(_ job: LaneJob, account: DatabaseAccount?, database: [UInt8]?) {
         pool.noticeRights()
-        group(Place(account: account, database: database)).add(job)
+        group(Key(account: account, database: database)).add(job)
     }
 
-    private func group(_ place: Place) -> LaneGroup {
-        if let last, last.place == place { return last.group }
-        let group = groups[place] ?? LaneGroup(loop, pool, limits, budget, account: place.account, database: place.database)
-        groups[place] = group
-        last = (place, group)
+    private func group(_ key: Key) -> LaneGroup {
+        if let last, last.key == key { return last.group }
+        let group = groups[key] ?? LaneGroup(loop, pool, limits, budget, account: key.account, database: key.database)
+        groups[key] = group
+        last = (key, group)
         return group
     }
 
-    /// Gives every lane back as soon as it is idle: at the end, or since connections are to be set up in another way.
+    /// Releases each lane as soon as it is idle. Used at shutdown and when the connection setup changes.
     package func retire() {
         for group in groups.values { group.retire() }
         groups = [:]
         last = nil
     }
 
-    /// Gives back the lanes that were not used since the last call.
+    /// Releases the lanes that were not used since the last call.
     package func trim() {
-        for (place, group) in groups where group.trim() {
-            groups[place] = nil
-            if last?.place == place { last = nil }
+        for (key, group) in groups where group.trim() {
+            groups[key] = nil
+            if last?.key == key { last = nil }
         }
     }
 }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A secret that is overwritten when its last owner lets go of it. It never changes before that, so any loop may read it.
+/// A secret that is zeroed on deallocation. It is immutable until then, so any event loop may read it.
 final class WipedBytes: Hashable, @unchecked Sendable {
     private(set) var bytes: [UInt8]
 
