@@ -1,28 +1,29 @@
 import ClusterModel
 import Glibc
 
-/// The arguments of the programs that the node runs.
+/// Builds the command lines of the MariaDB programs that the node runs.
 enum Arguments {
-    /// mariadbd's. The last of two options with one name wins, so the operator's come first.
+    /// The arguments for mariadbd. The last occurrence of an option wins, so the operator's options precede the enforced ones.
     static func server(_ options: PrivateServerOptions, _ paths: ServerPaths) throws(ServerProblem) -> [String] {
         for setting in options.extra where !ServerPaths.isSpeakable(setting.name) || setting.value.utf8.contains(0) {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
-        // --no-defaults counts only as the very first.
+        // --no-defaults works only as the first argument.
         return ["--no-defaults"] + tunable(options) + options.extra.flatMap(\.arguments) + owned(options, paths) + asRoot()
     }
 
-    /// What an operator may not set.
+    /// The options that an operator cannot override.
     static func owned(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
-        placed(paths) + replicated(options) + encrypted(options, paths)
+        pathsAndAccess(paths) + replicated(options) + encrypted(options, paths)
     }
 
-    /// mariadb-install-db's, which runs in the directory it fills: it is a script that breaks a path with a space in it apart. What makes it durable is one sync of the whole when it is done, so it need not sync each step.
+    /// The arguments for mariadb-install-db. The script splits paths at spaces, so it runs inside the target directory. Its own syncs are
+    /// disabled because the node syncs the file system once at the end.
     static func installer(_ extra: [ServerSetting] = []) -> [String] {
         [
-            // --force: no look at the machine's name, which a container may not resolve.
+            // --force skips the host name check, which can fail in a container.
             "--no-defaults", "--force", "--skip-test-db", "--skip-name-resolve", "--datadir=.", "--tmpdir=../mariadb.tmp",
-            // One root@localhost through the socket, and no account that is open until the first start closes it.
+            // Create only root@localhost with socket authentication, so that no account is open before the first start.
             "--auth-root-authentication-method=socket", "--auth-root-socket-user=root",
             "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0",
             "--innodb-flush-method=nosync", "--sync-frm=0", "--skip-log-bin", "--loose-feedback=OFF",
@@ -37,31 +38,32 @@ enum Arguments {
         return ["--character-set-server=\(characterSet)"] + (characterSet == "utf8mb4" ? ["--collation-server=utf8mb4_general_ci"] : [])
     }
 
-    /// What an operator may set otherwise.
+    /// The defaults that an operator can override.
     private static func tunable(_ options: PrivateServerOptions) -> [String] {
         characterSetDefaults(for: options.extra) + [
             "--default-storage-engine=InnoDB",
             "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
-            // One thread applies, as MariaDB does by itself. Four take twice the CPU for small transactions and reach half the speed, since each
-            // is handed over between them.
+            // Apply with one thread, MariaDB's default. For small transactions, four threads use twice the CPU and reach half the speed
+            // because of the handoffs between them.
             "--slave-parallel-threads=0",
-            // For those who have more: in parallel runs what the master committed as a group. The optimistic mode would run more, but was seen to
-            // stand still for good where a sequence was altered behind a statement that used it.
+            // With more threads, only the master's group commits run in parallel. Optimistic mode allows more, but was seen to hang
+            // permanently when a sequence was altered after a statement that used it.
             "--slave-parallel-mode=conservative",
         ]
     }
 
-    /// Where it lives, and that only this node reaches it.
-    private static func placed(_ paths: ServerPaths) -> [String] {
+    /// The server's file locations, and the options that make it reachable only by this node.
+    private static func pathsAndAccess(_ paths: ServerPaths) -> [String] {
         [
             "--datadir=\(paths.data)", "--tmpdir=\(paths.temporary)", "--socket=\(paths.socket)", "--pid-file=\(paths.pid)",
             "--init-file=\(paths.accounts)",
             "--secure-file-priv=\(paths.files)", "--skip-log-error", "--skip-networking", "--skip-grant-tables=0",
-            // The gate says whose files statements may read: those that a driver hands over.
+            // The node's SQL policy decides which files statements may read: only those that the client's driver sends.
             "--local-infile=1",
-            // Its socket is the node's, which tells where clients are. Without looking names up the server would take all of them for `localhost`.
+            // The node passes on client addresses in PROXY headers. Without name resolution the server would treat every client as
+            // `localhost`.
             "--proxy-protocol-networks=localhost", "--skip-name-resolve=0",
-            // What a client breaks off is no fault of the address that the node tells.
+            // Aborted client connections must not get the address in the PROXY header blocked.
             "--max-connect-errors=4294967295",
         ]
     }
@@ -71,7 +73,7 @@ enum Arguments {
         return ["--ssl-cert=\(paths.certificate)", "--ssl-key=\(paths.certificate)", "--ssl-ca=\(paths.authorities)"]
     }
 
-    /// What replication rests on.
+    /// The options that replication depends on.
     private static func replicated(_ options: PrivateServerOptions) -> [String] {
         let durable = options.role == .master
         let recovery = options.rollsBack ? ["--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1"] : []
@@ -80,7 +82,7 @@ enum Arguments {
             "--log-bin=binlog", "--binlog-format=ROW", "--binlog-row-image=FULL", "--binlog-checksum=CRC32", "--expire-logs-days=0",
             "--gtid-strict-mode=1", "--gtid-domain-id=0", "--log-slave-updates=1", "--log-bin-trust-function-creators=1",
             "--sync-binlog=\(durable ? 1 : 0)", "--innodb-flush-log-at-trx-commit=\(durable ? 1 : 2)", "--read-only=\(durable ? 0 : 1)",
-            // The node's journal is the durable copy of what the relay log holds.
+            // The node's journal is the durable copy of the relay log.
             "--relay-log=relay", "--relay-log-recovery=1", "--relay-log-purge=1", "--sync-relay-log=0",
             "--skip-slave-start", "--slave-net-timeout=60", "--slave-max-allowed-packet=1G",
             "--event-scheduler=OFF",
@@ -89,7 +91,7 @@ enum Arguments {
         ]
     }
 
-    /// Started as root, mariadbd insists on being told that it is meant.
+    /// mariadbd runs as root only if `--user=root` is given explicitly.
     private static func asRoot() -> [String] {
         geteuid() == 0 ? ["--user=root"] : []
     }

@@ -2,13 +2,13 @@ import CSystem
 import Glibc
 import SystemIO
 
-/// An operator's program, run for a limited time on a thread of its own. Nothing that it has started outlives it.
+/// Runs an operator's command on its own thread, with a timeout. Its process group is killed when it ends.
 package enum BoundedCommand {
     /// - Parameters:
-    ///   - words: for `env`: variables, then the program and its arguments.
-    ///   - input: at most what a pipe holds, 64 KiB.
-    ///   - log: takes its output.
-    ///   - done: hears on any thread what went wrong, or nil.
+    ///   - words: the arguments for `env`: variables, then the program and its arguments.
+    ///   - input: the standard input, limited to the pipe's capacity of 64 KiB.
+    ///   - log: the path of the file that receives the output.
+    ///   - done: called on any thread with an error message, or nil on success.
     package static func run(
         _ words: [String], input: [UInt8], in directory: String, log: String, milliseconds: Int, done: @escaping @Sendable (String?) -> Void
     ) {
@@ -23,10 +23,10 @@ package enum BoundedCommand {
         }
     }
 
-    /// Its reading end.
+    /// Creates a pipe that contains `bytes` and returns its read end.
     private static func filledPipe(_ bytes: [UInt8]) throws(ServerProblem) -> Int32 {
         var ends: [Int32] = [-1, -1]
-        try System.call("make", "a pipe") { ddb_pipe(&ends, 64 << 10) }
+        try System.call("create", "a pipe") { ddb_pipe(&ends, 64 << 10) }
         defer { close(ends[1]) }
         guard fcntl(ends[1], F_SETFL, O_NONBLOCK) == 0, write(ends[1], bytes, bytes.count) == bytes.count else {
             close(ends[0])

@@ -1,8 +1,8 @@
 import CSystem
 import Glibc
 
-/// Holds a data directory for one node: while it lives, a server found running there is nobody else's.
-/// The kernel lets go of it when the process ends, however it ends.
+/// An exclusive lock on a data directory. While it is held, a server running in that directory cannot belong to another node. The kernel
+/// releases the lock when the process exits for any reason.
 final class DirectoryLock {
     private let descriptor: Int32
 

@@ -1,8 +1,8 @@
 import ClusterModel
 
-/// The end of what mariadb-dump writes, where it tells the position of its snapshot and that it is complete.
+/// The end of mariadb-dump's output, which contains the snapshot's position and the completion marker.
 struct DumpTail {
-    /// All databases but the server's own; accounts are the server's own, too.
+    /// Dumps all databases except the system schemas, which also excludes the accounts.
     static let dumpArguments = [
         "--single-transaction", "--master-data=2", "--gtid", "--all-databases", "--ignore-database=mysql", "--ignore-database=sys", "--routines",
         "--events", "--triggers", "--dump-history", "--hex-blob", "--quick", "--default-character-set=utf8mb4", "--max-allowed-packet=1G",
@@ -12,12 +12,13 @@ struct DumpTail {
     private var bytes: [UInt8] = []
 
     mutating func append(_ piece: UnsafeRawBufferPointer) {
-        // Not `suffix`: that goes through all of a raw buffer.
+        // Avoid `suffix`, which iterates over the whole raw buffer.
         bytes += piece[max(0, piece.count - Self.bytesMax)...]
         if bytes.count > Self.bytesMax { bytes.removeFirst(bytes.count - Self.bytesMax) }
     }
 
-    /// Nil where the dump is not complete, or of a database without a transaction. The last such line is the program's: no data follows it.
+    /// Nil if the dump is incomplete or the database has no transactions. Only the last matching line is trusted, because no table data
+    /// follows it.
     var position: Position? {
         let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n")
         let marker = "-- SET GLOBAL gtid_slave_pos='"

@@ -1,28 +1,28 @@
 package import ClusterModel
 
-/// What a node keeps in its data folder about the external server that it fills from snapshots. Every call waits for the disk.
+/// The files in the node's data directory that track snapshot loads into an external server. Every call blocks on disk I/O.
 package struct ExternalFiles: Sendable {
-    /// Whose databases the server holds, as far as is known.
+    /// The known origin of the server's databases.
     package enum Origin: String, Sendable {
-        /// They came from the cluster, or there were none.
+        /// The databases came from the cluster, or the server was empty.
         case cluster
-        /// There were some before anything came from the cluster.
+        /// The server had databases before it received any from the cluster.
         case own
     }
 
     private static let bytesMax = 256
     let paths: ServerPaths
 
-    /// `directory`: the node's data directory, absolute.
+    /// `directory` is the absolute path of the node's data directory.
     package init(directory: String) throws(ServerProblem) { paths = try ServerPaths(directory: directory) }
 
-    /// Nil: nothing is known. Throws where the file holds something else than its words, which no flipped bit turns into each other.
+    /// Returns nil if the origin is unknown. Throws on any unexpected content; no bit flip can turn one valid value into the other.
     package func origin() throws(ServerProblem) -> Origin? {
         guard System.exists(paths.origin) else { return nil }
         let text = String(decoding: System.read(paths.origin, bytesMax: Self.bytesMax) ?? [], as: UTF8.self)
         guard text.last == "\n", let origin = Origin(rawValue: String(text.dropLast())) else {
             throw .snapshotUnusable(
-                "\(paths.origin) is damaged: it should say `cluster` or `own`; write there whose databases the external server holds, and start again"
+                "\(paths.origin) is damaged: write `cluster` to it if the external server's databases came from the cluster, else `own`, and restart"
             )
         }
         return origin
@@ -34,14 +34,14 @@ package struct ExternalFiles: Sendable {
         try System.syncFileSystem(of: paths.directory)
     }
 
-    /// From now on until `accept()` the server's databases are no whole ones.
+    /// Records that the server's databases are incomplete until `accept()`.
     package func begin(_ position: Position) throws(ServerProblem) {
         try keep(.cluster)
         try PositionFile.write(paths.loading, position)
         try System.syncFileSystem(of: paths.directory)
     }
 
-    /// The position of the snapshot that is to be loaded, or is half loaded; nil where there is none such.
+    /// Returns the position of the snapshot whose load is pending or incomplete, or nil if there is none.
     package func pending() throws(ServerProblem) -> Position? {
         guard System.exists(paths.loading) else { return nil }
         let position = try PositionFile.read(paths.loading)
@@ -51,14 +51,14 @@ package struct ExternalFiles: Sendable {
         return position
     }
 
-    /// The server holds all of it and knows its position, durably.
+    /// Completes the load. Call it once the server has durably stored the whole snapshot and its position.
     package func accept() throws(ServerProblem) {
         try System.removeTree(paths.loading)
         try System.syncFileSystem(of: paths.directory)
         try discard()
     }
 
-    /// Removes what is there of a snapshot that no load is pending of.
+    /// Removes the spool files, unless a load is pending.
     package func discard() throws(ServerProblem) {
         guard !System.exists(paths.loading) else { return }
         try System.removeTree(paths.spooling)

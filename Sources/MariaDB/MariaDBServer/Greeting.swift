@@ -1,9 +1,9 @@
 import CSystem
 import Glibc
 
-/// The first packet that a server sends to whoever connects; it comes only after the `--init-file` has run.
+/// The server's initial handshake packet. The server sends it only after the `--init-file` has run.
 enum Greeting {
-    /// A connection to the socket, not yet greeted; nil when nobody listens yet.
+    /// Connects to the socket without reading from it. Returns nil if the server is not listening yet.
     static func connect(to path: String) -> Int32? {
         let descriptor = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue) | Int32(SOCK_CLOEXEC.rawValue) | Int32(SOCK_NONBLOCK.rawValue), 0)
         if descriptor < 0 { return nil }
@@ -18,15 +18,16 @@ enum Greeting {
         return nil
     }
 
-    /// The server's version from what has arrived, nil when it is no greeting (or an error packet). The greeting is sent in one write.
+    /// Reads the handshake, which the server sends in one write, and returns the server version. Returns nil for an error packet or other
+    /// data.
     static func version(from descriptor: Int32) -> String? {
         var bytes = [UInt8](repeating: 0, count: 512)
         let got = recv(descriptor, &bytes, bytes.count, 0)
         return got > 0 ? version(in: bytes[..<got]) : nil
     }
 
-    /// Three bytes length, one sequence number, the protocol's version 10, then the server's version up to a zero byte. MariaDB
-    /// before 11 puts `5.5.5-` in front of it, for old replicas.
+    /// The packet has a 3-byte length, a sequence number, protocol version 10 and the NUL-terminated server version. MariaDB before 11
+    /// prefixes the version with `5.5.5-` for old replicas.
     static func version(in packet: ArraySlice<UInt8>) -> String? {
         let payload = packet.dropFirst(4)
         guard payload.first == 10, let end = payload.firstIndex(of: 0) else { return nil }

@@ -4,9 +4,9 @@ import Glibc
 package enum OptionCheck {
     private static let timeoutMs: UInt64 = 20_000
 
-    /// The errors that mariadbd reports: unknown options and invalid values. The call blocks.
+    /// Returns the errors that mariadbd reports for unknown options and invalid values. The call blocks.
     ///
-    /// - Parameter program: the configured mariadbd; nil searches the usual places.
+    /// - Parameter program: the configured mariadbd, or nil to search the standard directories.
     /// - Throws: if mariadbd is missing or cannot be run.
     package static func errors(in settings: [ServerSetting], program: String?) throws(ServerProblem) -> [String] {
         let program = try ProgramSearch.server(named: program)

@@ -1,9 +1,10 @@
 import CSystem
 import Glibc
 
-/// A mariadbd that an earlier node left behind on our files.
+/// Stops a mariadbd that an earlier node process left running in this data directory.
 enum OrphanedServer {
-    /// Ends every process that works on these files; the caller holds the directory's lock, so they are nobody's. Returns their ids.
+    /// Stops every process that uses these files and returns their PIDs. The caller must hold the directory lock, which proves them
+    /// orphaned.
     static func stopAll(_ paths: ServerPaths, graceMs: UInt64) throws(ServerProblem) -> [Int32] {
         var stopped: [Int32] = []
         for directory in [paths.data, paths.creating] {
@@ -12,8 +13,8 @@ enum OrphanedServer {
         return stopped
     }
 
-    /// Processes with this data directory on their command line *and* as their working directory, compared by inode: the same path in
-    /// another container is another directory.
+    /// Returns the processes that have a `--datadir` argument and this directory as their working directory. Directories are compared by
+    /// inode, because the same path in another container is a different directory.
     private static func processes(workingOn directory: String) -> [Int32] {
         System.entries(of: "/proc").compactMap { Int32($0) }.filter { $0 != getpid() && isWorking($0, on: directory) }
     }
@@ -31,14 +32,14 @@ enum OrphanedServer {
         let descriptor = ddb_process_descriptor(pid)
         if descriptor < 0 { return false }
         defer { close(descriptor) }
-        // The number may have passed to another process before the descriptor was there; from here on it cannot.
+        // Check again, because the PID may have been reused before the pidfd was opened.
         guard isWorking(pid, on: directory) else { return false }
         for (signal, waitMs) in [(SIGTERM, graceMs), (SIGKILL, 10_000)] {
             if ddb_signal_process(descriptor, signal) != 0, errno != ESRCH {
-                throw .system(trying: "stop the database left behind, process", path: String(pid), code: errno)
+                throw .system(trying: "stop the orphaned database process", path: String(pid), code: errno)
             }
             if Wait.first(stop: nil, exitOf: descriptor, untilMs: System.monotonicMs() + waitMs) == .exit { return true }
         }
-        throw .system(trying: "stop the database left behind, process", path: String(pid), code: ETIMEDOUT)
+        throw .system(trying: "stop the orphaned database process", path: String(pid), code: ETIMEDOUT)
     }
 }

@@ -1,7 +1,7 @@
 import CSystem
 import Glibc
 
-/// One end of a pipe to or from a program, used by one thread without ever waiting longer than until it is told to stop.
+/// One end of a pipe to or from a child process, used by a single thread. A stop request interrupts every wait.
 final class PipeEnd {
     private(set) var descriptor: Int32
 
@@ -14,29 +14,29 @@ final class PipeEnd {
         descriptor = -1
     }
 
-    /// A pipe with room for that many bytes, where the system grants it.
+    /// Creates a pipe with a capacity of `bytes`, if the kernel allows it.
     static func pair(bytes: Int32) throws(ServerProblem) -> (reading: PipeEnd, writing: PipeEnd) {
         var ends: [Int32] = [-1, -1]
-        try System.call("make", "a pipe") { ddb_pipe(&ends, bytes) }
+        try System.call("create", "a pipe") { ddb_pipe(&ends, bytes) }
         return (PipeEnd(ends[0]), PipeEnd(ends[1]))
     }
 
-    /// Only this end's own calls return at once: the program at the other end has its own.
+    /// Affects only this end. The child's end stays blocking.
     func makeNonBlocking() { _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | Int32(O_NONBLOCK)) }
 
     enum Step: Equatable {
         case moved(Int)
-        /// Nobody is at the other end any more.
+        /// The other end was closed.
         case over
         case stop
     }
 
-    /// Reads what there is, waiting until there is some.
+    /// Reads the available bytes, waiting until there is at least one.
     func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(ServerProblem) -> Step {
         try move("read from", stop, POLLIN) { Glibc.read(descriptor, bytes.baseAddress, bytes.count) }
     }
 
-    /// Writes what there is room for, waiting until there is some.
+    /// Writes as many bytes as fit, waiting until at least one does.
     func write(_ bytes: UnsafeRawBufferPointer, stop: StopRequest) throws(ServerProblem) -> Step {
         try move("write to", stop, POLLOUT) { Glibc.write(descriptor, bytes.baseAddress, bytes.count) }
     }

@@ -1,12 +1,13 @@
 import ClusterModel
 
-/// A file that holds one position: twice, a line each, so that another one never comes out of it by damage. Earlier versions wrote one line.
+/// A file that stores one position on two identical lines, so that corruption cannot yield another position. A single line is also
+/// accepted.
 enum PositionFile {
     private static let bytesMax = 256
 
     static func write(_ path: String, _ position: Position) throws(ServerProblem) { try System.writePrivate(path, "\(position)\n\(position)\n") }
 
-    /// Throws where the file, which is there, can't be read or holds anything else.
+    /// Throws if the file is unreadable or malformed.
     static func read(_ path: String) throws(ServerProblem) -> Position {
         let text = String(decoding: System.read(path, bytesMax: bytesMax) ?? [], as: UTF8.self)
         let lines = text.split(separator: "\n", omittingEmptySubsequences: false)

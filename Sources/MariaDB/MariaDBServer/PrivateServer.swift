@@ -1,17 +1,17 @@
 import Glibc
 import SystemIO
 
-/// The node's own mariadbd: made on the first start, reachable through a socket only, started again when it dies, and gone when the
-/// node is, however that ended.
+/// Supervises the node's own mariadbd. The server is initialized on the first start, listens only on a Unix socket, is restarted if it
+/// dies, and exits with the node, even if the node crashes.
 ///
-/// It has one life: `start()` once, `stop()`, then it is over; for another make another, after `stopped`. All work is done on a thread of
-/// its own, so no call here waits. Letting go of it stops the server too.
+/// An instance is single-use: call `start()` once, then `stop()`, and create a new one only after `stopped`. All work runs on a dedicated
+/// thread, so no method blocks. Releasing the instance also stops the server.
 package final class PrivateServer: Sendable {
     private let options: PrivateServerOptions
     private let onEvent: @Sendable (ServerEvent) -> Void
     private let stopRequest = StopRequest()
 
-    /// - Parameter onEvent: called on the server's thread, in order; it must return soon.
+    /// - Parameter onEvent: called in order on the supervising thread. It must not block.
     package init(options: PrivateServerOptions, onEvent: @escaping @Sendable (ServerEvent) -> Void) {
         self.options = options
         self.onEvent = onEvent
@@ -19,7 +19,7 @@ package final class PrivateServer: Sendable {
 
     deinit { stopRequest.make() }
 
-    /// Begins the server's life. Call it once: a second one finds the directory in use by the first, and says so as an event.
+    /// Starts the server. Call it once: a second call finds the directory locked and reports a `failed` event.
     package func start() {
         let (options, stopRequest, onEvent) = (options, stopRequest, onEvent)
         let started = SystemThread.run {
@@ -29,14 +29,14 @@ package final class PrivateServer: Sendable {
         if let code = started { onEvent(.failed(.system(trying: "start", path: "the database's thread", code: code))) }
     }
 
-    /// Asks for the end: SIGTERM, the time to stop, SIGKILL; a creation is broken off. `stopped` follows. More calls do nothing more.
+    /// Stops the server (SIGTERM, then SIGKILL after the stop timeout) or aborts its initialization. `stopped` follows. Idempotent.
     ///
-    /// - Parameter killing: SIGKILL at once. An orderly end would let commits through that wait for other nodes.
+    /// - Parameter killing: sends SIGKILL immediately. A clean shutdown would complete commits that are still waiting for other nodes.
     package func stop(killing: Bool = false) {
         if killing { stopRequest.kill() }
         stopRequest.make()
     }
 
-    /// From now on an end of its own is followed by `exited` and `stopped`: what becomes of commits that waited is not for a restart to decide.
+    /// Disables restarts, because a restart must not decide the outcome of waiting commits. An exit then reports `exited` and `stopped`.
     package func neverRestart() { stopRequest.makeLast() }
 }

@@ -1,8 +1,8 @@
 package import ClusterModel
 
-/// An option of mariadbd that the operator adds: `--name=value`.
+/// A mariadbd option that the operator adds, passed as `--name=value`.
 package struct ServerSetting: Sendable, Equatable {
-    /// Without the leading dashes: `innodb-buffer-pool-size`.
+    /// The name without leading dashes, such as `innodb-buffer-pool-size`.
     package var name: String
     package var value: String
 
@@ -28,17 +28,17 @@ package struct ServerSetting: Sendable, Equatable {
     var arguments: [String] {
         let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())
         if Self.switches.contains(plainName) { return isOff ? [] : ["--\(name)"] }
-        // After these prefixes mariadbd takes every value but 0 for true.
+        // With these prefixes, mariadbd treats every value except 0 as true.
         if isOff, ["skip_", "disable_", "enable_"].contains(where: plainName.hasPrefix) { return ["--\(name)=0"] }
         return ["--\(name)=\(value)"]
     }
 }
 
-/// A database account that the node itself uses, for `localhost` only. Made again at every start.
+/// A `localhost` database account for the node's own use. It is recreated at every start.
 package struct ServerAccount: Sendable, Equatable {
     package var name: String
     package var password: String
-    /// What stands between `GRANT` and `TO`: `SELECT, INSERT ON *.*`.
+    /// The text between `GRANT` and `TO`, such as `SELECT, INSERT ON *.*`.
     package var privileges: [String]
 
     package init(name: String, password: String, privileges: [String]) {
@@ -48,30 +48,30 @@ package struct ServerAccount: Sendable, Equatable {
     }
 }
 
-/// All that a private server is made of.
+/// The configuration of a private server.
 package struct PrivateServerOptions: Sendable {
-    /// The node's data directory, absolute. The server's files live in `mariadb` below it, its log is `mariadb.log`.
+    /// The absolute path of the node's data directory. The server's files are in its `mariadb` subdirectory and its log is `mariadb.log`.
     package var directory: String
-    /// Unique in the cluster, not 0.
+    /// Must be unique in the cluster and not 0.
     package var serverID: UInt32
-    /// A master syncs every commit and takes writes; a slave starts read-only and leaves syncing to the system, since the node's journal can
-    /// replay what a power failure takes.
+    /// A master accepts writes and syncs every commit. A slave starts read-only and leaves syncing to the operating system, because the
+    /// node's journal can replay anything lost in a power failure.
     package var role: Role
-    /// Recovery takes back what waits for other nodes, and shortens the binlog by it, rather than commit it; it refuses to start where it can't.
+    /// Makes crash recovery roll back unacknowledged commits and truncate the binlog. The server refuses to start if that is impossible.
     package var rollsBack = false
-    /// mariadbd: a path, or a name to search; nil searches the usual places.
+    /// The path or name of mariadbd, or nil to search the standard directories.
     package var program: String?
-    /// mariadb-install-db, likewise.
+    /// The path or name of mariadb-install-db, or nil to search the standard directories.
     package var installProgram: String?
-    /// The operator's options. Those that the node depends on come after them and win.
+    /// The operator's options. The options that the node depends on override them.
     package var extra: [ServerSetting] = []
     package var accounts: [ServerAccount] = []
     package var connectionsMax = 512
-    /// The server's key and certificate, and whose certificates it believes, as PEM; for accounts that may log in by TLS alone. Nil: it has no TLS.
+    /// The server's key and certificate, and its trusted CAs, as PEM, for accounts that require TLS. Nil disables TLS.
     package var encryption: (identity: String, authorities: String)?
-    /// A start without a sign of life in the log for this long has failed. As long as the log grows (recovery) it may take up to an hour.
+    /// Startup fails if the log does not grow for this long. While the log grows, as during crash recovery, startup may take up to an hour.
     package var startTimeoutMs: UInt64 = 60_000
-    /// After SIGTERM; then SIGKILL.
+    /// The time between SIGTERM and SIGKILL.
     package var stopTimeoutMs: UInt64 = 30_000
 
     package init(directory: String, serverID: UInt32, role: Role) {

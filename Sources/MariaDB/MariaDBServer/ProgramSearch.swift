@@ -2,9 +2,9 @@ import Glibc
 
 /// Finds the programs that the node runs.
 enum ProgramSearch {
-    /// Searched after PATH: services often run without the system directories in it.
-    private static let places = ["/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin", "/usr/local/bin"]
-    static let placesForPeople = places.dropLast().joined(separator: ", ") + " or " + (places.last ?? "")
+    /// Searched after PATH, because a service's PATH often lacks the system directories.
+    private static let standardDirectories = ["/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin", "/usr/local/bin"]
+    static let placesForPeople = standardDirectories.dropLast().joined(separator: ", ") + " or " + (standardDirectories.last ?? "")
 
     static func server(named: String?) throws(ServerProblem) -> String {
         try find(named.map { [$0] } ?? ["mariadbd", "mysqld"])
@@ -14,23 +14,23 @@ enum ProgramSearch {
         try find(named.map { [$0] } ?? ["mariadb-install-db", "mysql_install_db"])
     }
 
-    /// Makes the copies of a running server, and finishes them.
+    /// Finds mariadb-backup, which takes and prepares physical snapshots.
     static func backup() throws(ServerProblem) -> String { try find(["mariadb-backup", "mariabackup"]) }
 
-    /// Unpacks a copy's stream.
+    /// Finds mbstream, which unpacks a physical snapshot.
     static func unpacker() throws(ServerProblem) -> String { try find(["mbstream"]) }
 
-    /// Writes a copy's statements.
+    /// Finds mariadb-dump, which takes logical snapshots.
     static func dump() throws(ServerProblem) -> String { try find(["mariadb-dump", "mysqldump"]) }
 
-    /// Runs them.
+    /// Finds the command-line client, which loads logical snapshots.
     static func client() throws(ServerProblem) -> String { try find(["mariadb", "mysql"]) }
 
-    /// The first of the names that is an executable file; a name with a slash is taken as the path it is.
+    /// Returns the path of the first name that is an executable file. A name with a slash is used as a path.
     private static func find(_ names: [String]) throws(ServerProblem) -> String {
         let path = getenv("PATH").map { String(cString: $0).split(separator: ":").map(String.init) } ?? []
         for name in names {
-            let candidates = name.contains("/") ? [name] : (path + places).map { $0 + "/" + name }
+            let candidates = name.contains("/") ? [name] : (path + standardDirectories).map { $0 + "/" + name }
             if let found = candidates.first(where: { access($0, X_OK) == 0 && !System.isDirectory($0) }) { return found }
         }
         throw .programMissing(names.first ?? "")

@@ -1,10 +1,10 @@
-/// Decides what follows when the server ended by itself.
+/// Decides whether and when to restart a server that exited unexpectedly.
 struct RestartPolicy: Equatable {
     static let firstDelayMs: UInt64 = 200
     static let delayMsMax: UInt64 = 10_000
-    /// So long after it was ready an end is a new misfortune, not the next of a row.
+    /// An exit after this much uptime resets the count of consecutive failures.
     static let healthyAfterMs: UInt64 = 60_000
-    /// A server that never worked has something wrong that waiting does not mend.
+    /// The number of attempts for a server that has never been ready. Waiting is unlikely to fix such a failure.
     static let firstStartsMax = 3
 
     enum Decision: Equatable {
@@ -19,7 +19,7 @@ struct RestartPolicy: Equatable {
         wasEverReady = true
     }
 
-    /// - Parameter healthyMs: how long it had been ready, 0 when it never was in this run.
+    /// - Parameter healthyMs: how long the server was ready in this run, or 0 if it never was.
     mutating func ended(healthyMs: UInt64) -> Decision {
         failuresInARow = healthyMs >= Self.healthyAfterMs ? 1 : failuresInARow + 1
         if !wasEverReady, failuresInARow >= Self.firstStartsMax { return .giveUp }

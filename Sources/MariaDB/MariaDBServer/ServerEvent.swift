@@ -1,29 +1,29 @@
-/// A server that takes connections.
+/// A server that accepts connections.
 package struct RunningServer: Sendable, Equatable {
     /// The socket's path.
     package let socket: String
     package let pid: Int32
-    /// As in its greeting: `10.11.19-MariaDB-0+deb12u1-log`.
+    /// The version from the handshake, such as `10.11.19-MariaDB-0+deb12u1-log`.
     package let version: String
 }
 
-/// An end that nobody asked for.
+/// An unexpected exit of the server.
 package struct ServerExit: Sendable, Equatable {
-    /// How it ended, in words: `was killed by signal 9`.
+    /// A description of the exit, such as `was killed by signal 9`.
     package let words: String
-    /// At most 15.
+    /// At most 15 lines.
     package let lastLogLines: [String]
-    /// Until the next start; nil: there is none.
+    /// The delay until the restart, or nil if there will be none.
     package let restartInMs: UInt64?
-    /// Ends in a row without a minute of health between them, this one included.
+    /// The number of consecutive failures, including this one. A minute of uptime resets the count.
     package let failuresInARow: Int
 }
 
-/// What happened to the private server. After `failed` nothing more is tried; after `stop()` the last event is always `stopped`.
+/// A lifecycle event of the private server. No retry follows `failed`. After `stop()`, the last event is always `stopped`.
 package enum ServerEvent: Sendable, Equatable {
-    /// First start: its files are being made.
+    /// The server's files are being initialized for the first start.
     case creating
-    /// A server left behind by an earlier node was found on this directory and is gone now.
+    /// A server that an earlier node process left running in this directory was stopped.
     case orphanStopped(pid: Int32)
     case starting(pid: Int32)
     case ready(RunningServer)

@@ -1,8 +1,8 @@
 import Glibc
 
-/// Makes the database's files, whole or not at all.
+/// Initializes the database's files atomically.
 struct ServerFiles {
-    /// The files, the redo log of the first start, and some room.
+    /// Enough for the initial files, the first start's redo log and some headroom.
     private static let spaceNeededMiB: UInt64 = 256
     private static let createTimeoutMs: UInt64 = 300_000
 
@@ -10,12 +10,12 @@ struct ServerFiles {
 
     var exist: Bool { System.exists(paths.data) }
 
-    /// Removes what a crash left half-made.
+    /// Removes the remains of an interrupted initialization.
     func removeHalfMade() throws(ServerProblem) {
         try System.removeTree(paths.creating)
     }
 
-    /// Runs the installer beside the final place and renames its work when it is whole and on disk. False when stop was asked for.
+    /// Runs the installer in a temporary directory, then syncs the directory and renames it. Returns false if a stop was requested.
     func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest) throws(ServerProblem) -> Bool {
         try checkSpace()
         try System.makeDirectory(paths.creating)
@@ -32,7 +32,7 @@ struct ServerFiles {
         }
         let how = child.reap()
         guard how == ChildProcess.success else {
-            // The installer buries the reason under a page of advice.
+            // The installer prints a page of advice after the error, so the last lines do not show the cause.
             let errors = log.errorLines()
             throw .creationFailed(how: how, lastLogLines: errors.isEmpty ? log.lastLines() : errors)
         }
@@ -44,7 +44,7 @@ struct ServerFiles {
 
     private func checkSpace() throws(ServerProblem) {
         var status = statvfs()
-        try System.call("look at", paths.directory) { statvfs(paths.directory, &status) }
+        try System.call("read the free space of", paths.directory) { statvfs(paths.directory, &status) }
         let freeMiB = (UInt64(status.f_bavail) * UInt64(status.f_frsize)) >> 20
         if freeMiB < Self.spaceNeededMiB { throw .noSpace(path: paths.directory, freeMiB: freeMiB, neededMiB: Self.spaceNeededMiB) }
     }

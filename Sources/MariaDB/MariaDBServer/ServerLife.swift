@@ -1,8 +1,8 @@
 import Glibc
 
-/// The life of one private server, from start to stop, told in order; runs on the thread that spawns and therefore outlives it.
+/// The supervision loop of one private server. It runs on the thread that spawns the server, because the server dies with that thread.
 struct ServerLife {
-    /// A recovery that long would be unheard of.
+    /// An upper bound for startup, far beyond any expected crash recovery.
     private static let startTimeoutMsMax: UInt64 = 3_600_000
     private static let probeEveryMs: UInt64 = 25
 
@@ -23,10 +23,10 @@ struct ServerLife {
         self.report = report
     }
 
-    /// Returns when stop was asked for and the server is gone; then the last event has been reported.
+    /// Returns after a stop was requested, the server has exited and the last event has been reported.
     mutating func run() {
         do throws(ServerProblem) {
-            try live()
+            try supervise()
         } catch {
             report(.failed(error))
             while !stop.wait(ms: 3_600_000) {}
@@ -34,15 +34,15 @@ struct ServerLife {
         report(.stopped)
     }
 
-    private mutating func live() throws(ServerProblem) {
-        if stop.descriptor < 0 { throw .system(trying: "make", path: "an event descriptor", code: EMFILE) }
+    private mutating func supervise() throws(ServerProblem) {
+        if stop.descriptor < 0 { throw .system(trying: "create", path: "an event descriptor", code: EMFILE) }
         let paths = try ServerPaths(directory: options.directory)
         try paths.prepare()
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
         for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) { report(.orphanStopped(pid: pid)) }
         try SnapshotFiles(paths).recover()
-        while case .exited(let how, let lines, let healthyMs) = try runOnceOrSayWhyNot(paths) {
+        while case .exited(let how, let lines, let healthyMs) = try runOnceToleratingErrors(paths) {
             guard case .restart(let inMs) = restarts.ended(healthyMs: healthyMs) else { throw .startFailed(how: how, lastLogLines: lines) }
             let isLast = stop.isLast
             report(
@@ -52,8 +52,8 @@ struct ServerLife {
         }
     }
 
-    /// Once it has worked, what keeps it from starting may pass (a full disk, a package being upgraded): that counts as an end like others.
-    private mutating func runOnceOrSayWhyNot(_ paths: ServerPaths) throws(ServerProblem) -> RunEnd {
+    /// Once the server has been ready, a startup error may be transient (a full disk, a package upgrade), so it is treated like an exit.
+    private mutating func runOnceToleratingErrors(_ paths: ServerPaths) throws(ServerProblem) -> RunEnd {
         do throws(ServerProblem) {
             return try runOnce(paths)
         } catch {
@@ -74,35 +74,35 @@ struct ServerLife {
             try System.writePrivate(paths.certificate, encryption.identity)
             try System.writePrivate(paths.authorities, encryption.authorities)
         }
-        // The server has read these by the time it lets somebody in.
+        // The server has read these files by the time it accepts connections.
         let secrets = [paths.accounts, paths.certificate, paths.authorities]
-        // A socket that a killed server left would let nobody in, but a look at the directory would say otherwise.
+        // Also remove the socket of a killed server, which would make the server appear to be running.
         defer { for path in secrets + [paths.socket] { unlink(path) } }
         unlink(paths.socket)
         let child = try ChildProcess(program, arguments, in: paths.data, log: log)
         report(.starting(pid: child.pid))
-        switch untilReady(child, paths, log) {
-        // A SIGTERM before it is ready makes mariadbd hang for good. Nobody was let in yet, so a SIGKILL takes nothing from anyone.
+        switch waitUntilReady(child, paths, log) {
+        // SIGTERM during startup makes mariadbd hang permanently. No client has connected yet, so SIGKILL loses nothing.
         case .stop:
             child.end(graceMs: 0)
             return .stopped
         case .timeout:
             child.end(graceMs: 0)
-            return .exited(how: "took no connections in time and was stopped", lastLogLines: log.lastLines(), healthyMs: 0)
+            return .exited(how: "did not accept connections in time and was stopped", lastLogLines: log.lastLines(), healthyMs: 0)
         case .exit:
             return .exited(how: child.reap(), lastLogLines: log.lastLines(), healthyMs: 0)
         case .ready(let version):
             for path in secrets { unlink(path) }
-            return try whileReady(child, version, paths, log)
+            return try monitor(child, version, paths, log)
         }
     }
 
-    /// False when stop was asked for meanwhile.
+    /// Initializes the server's files if they are missing. Returns false if a stop was requested.
     private func create(_ paths: ServerPaths, _ log: ServerLog) throws(ServerProblem) -> Bool {
         let files = ServerFiles(paths: paths)
         try files.removeHalfMade()
         if files.exist { return !stop.isMade }
-        // Without mariadbd the installer would fail with words of its own.
+        // Check for mariadbd first, because the installer would otherwise fail with its own error message.
         _ = try ProgramSearch.server(named: options.program)
         let installer = try ProgramSearch.installer(named: options.installProgram)
         report(.creating)
@@ -114,8 +114,8 @@ struct ServerLife {
         case exit, stop, timeout
     }
 
-    /// Waits for the greeting. A server that writes to its log is at work, mostly at recovery, and gets its time.
-    private func untilReady(_ child: ChildProcess, _ paths: ServerPaths, _ log: ServerLog) -> Start {
+    /// Waits for the handshake. The timeout restarts whenever the log grows, which usually means that crash recovery is in progress.
+    private func waitUntilReady(_ child: ChildProcess, _ paths: ServerPaths, _ log: ServerLog) -> Start {
         let begin = System.monotonicMs()
         var lastGrowth = begin
         var bytes = log.bytes
@@ -141,7 +141,7 @@ struct ServerLife {
         }
     }
 
-    private mutating func whileReady(
+    private mutating func monitor(
         _ child: ChildProcess, _ version: String, _ paths: ServerPaths, _ log: ServerLog
     ) throws(ServerProblem) -> RunEnd {
         if let line = log.initFileError() {
@@ -149,7 +149,7 @@ struct ServerLife {
             throw .accountsRefused(line)
         }
         restarts.becameReady()
-        // What waited is taken back. What it may find after another crash is of another kind, and it would refuse to start on some of that.
+        // The waiting commits are rolled back. After a later crash, this recovery mode could meet other transactions and refuse to start.
         options.rollsBack = false
         report(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
         let since = System.monotonicMs()

@@ -1,7 +1,7 @@
 import ClusterModel
 import Glibc
 
-/// The log that mariadbd and mariadb-install-db write to as their standard output and error; appended, one old one kept.
+/// The log file for the standard output and error of a MariaDB program. It is opened for appending, and rotation keeps one old file.
 final class ServerLog {
     static let rotateAtBytes = 16 << 20
     static let lastLinesMax = 15
@@ -11,7 +11,7 @@ final class ServerLog {
 
     let descriptor: Int32
     private let path: String
-    /// Where this run's lines begin.
+    /// The offset at which this run's output begins.
     private let start: Int
 
     init(path: String) throws(ServerProblem) {
@@ -27,23 +27,23 @@ final class ServerLog {
 
     var bytes: Int { Self.size(path) }
 
-    /// The last lines of this run, to be read by the node and shown to nobody.
+    /// The last lines of this run, unredacted. They are for parsing and must not be displayed.
     func lastLinesAsWritten() -> [String] { lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
 
-    /// The same without statements and values, as all that follows.
+    /// The last lines of this run, with SQL statements and values redacted, as in the methods below.
     func lastLines() -> [String] {
         let offset = max(start, bytes - Self.tailBytesMax)
         return ServerMessage.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == start).suffix(Self.lastLinesMax)
             .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
     }
 
-    /// The first lines of this run that tell of an error.
+    /// The first error lines of this run.
     func errorLines() -> [String] {
         lines(from: start).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessage.withoutValues($0) }
     }
 
-    /// The error that stopped the `--init-file`, if one did: such a line carries no time, only `ERROR: ` and a number. It comes just before
-    /// the server is ready.
+    /// The error that aborted the `--init-file`, if any. The line starts with `ERROR: ` and a number, without a timestamp, and appears just
+    /// before the server is ready.
     func initFileError() -> String? {
         let marker = "ERROR: "
         return lines(from: max(start, bytes - Self.readBytesMax)).first { $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true }

@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// Where a server is, and who logs in there.
+/// A server's address and the credentials to log in with.
 package struct ServerLogin: Sendable {
     package enum Address: Sendable {
         case socket(String)
@@ -17,15 +17,15 @@ package struct ServerLogin: Sendable {
         self.password = password
     }
 
-    /// An option file for MariaDB's programs. On their command lines every user of the machine could read it.
+    /// Returns an option file for MariaDB's programs. On a command line, the password would be visible to every local user.
     func file() throws(ServerProblem) -> String {
-        let place: [(String, String)] =
+        let endpoint: [(String, String)] =
             switch address {
             case .socket(let path): [("socket", path), ("protocol", "socket")]
             case .tcp(let host, let port): [("host", host), ("port", "\(port)"), ("protocol", "tcp")]
             }
         var lines = ""
-        for (name, value) in place + [("user", user), ("password", password)] {
+        for (name, value) in endpoint + [("user", user), ("password", password)] {
             guard ServerPaths.isSpeakable(value) || value.isEmpty else { throw .unwritable(what: "the address or account of the database") }
             lines += "\(name)=\(Quoting.text(value, in: "\""))\n"
         }

@@ -1,29 +1,29 @@
 import Glibc
 
-/// Where a private server's files are, all derived from the node's data directory.
+/// The paths of a private server's files, all derived from the node's data directory.
 struct ServerPaths {
-    /// The longest path that fits a socket's address (108 bytes with the closing zero).
+    /// The longest path that fits in a Unix socket address (108 bytes including the terminating NUL).
     static let socketBytesMax = 107
 
     let directory: String
     let data: String
-    /// The files while they are being made; renamed to `data` when whole.
+    /// The server's files during initialization. Renamed to `data` when complete.
     let creating: String
-    /// A snapshot while it arrives and is made ready; renamed to `data` when whole.
+    /// A physical snapshot while it is received and prepared. Renamed to `data` when complete.
     let receiving: String
-    /// The files that a snapshot replaced, until the server has started on the new ones.
+    /// The files that a snapshot replaced, kept until the server has started on the new ones.
     let before: String
-    /// What a snapshot of this server needs for temporary files, and how it logs in.
+    /// The temporary files and credentials of the programs that take or load a snapshot.
     let copying: String
-    /// A copy's statements while they arrive, and when all are there.
+    /// A logical snapshot while it is received. Renamed to `spool` when complete.
     let spooling: String
     let spool: String
-    /// The spool is not in the database yet, or not all of it.
+    /// A marker file that exists until the spool is fully loaded into the database.
     let loading: String
-    /// Whose databases an external server holds.
+    /// The file that records the origin of an external server's databases.
     let origin: String
     let log: String
-    /// What the programs that make and restore snapshots say.
+    /// The output of the programs that take and restore snapshots.
     let snapshotLog: String
     let snapshotLock: String
     let lock: String
@@ -31,11 +31,11 @@ struct ServerPaths {
     let certificate: String
     let authorities: String
     let files: String
-    /// Temporary tables' files. Not `/tmp`: a mariadbd that starts removes all such files there, those of others in use too.
+    /// The directory for temporary tables. It is not `/tmp` because a starting mariadbd deletes all such files there, even other servers'.
     let temporary: String
     let pid: String
     let socket: String
-    /// The directory of a socket outside the data directory, since that one's path is too long; nil when it is inside.
+    /// The socket's directory if the data directory's path is too long for a socket address. Nil if the socket is in the data directory.
     let socketDirectory: String?
 
     init(directory: String) throws(ServerProblem) {
@@ -72,7 +72,7 @@ struct ServerPaths {
         }
     }
 
-    /// Makes the directories that must be there before a start.
+    /// Creates the directories that must exist before the server starts.
     func prepare() throws(ServerProblem) {
         try System.makeDirectory(directory)
         try System.makeDirectory(files)
@@ -81,21 +81,21 @@ struct ServerPaths {
         try Self.verifyPrivate(socketDirectory)
     }
 
-    /// `/tmp` is everyone's: a directory there that another user made, or could write to, would hand him the database.
+    /// `/tmp` is world-writable. Another user who owned or could write to the socket's directory would gain access to the database.
     static func verifyPrivate(_ path: String) throws(ServerProblem) {
         var status = stat()
-        try System.call("look at", path) { lstat(path, &status) }
+        try System.call("stat", path) { lstat(path, &status) }
         if status.st_mode & S_IFMT != S_IFDIR { throw .socketDirectoryUnsafe(path: path, why: "it is not a directory itself") }
         if status.st_uid != geteuid() { throw .socketDirectoryUnsafe(path: path, why: "it belongs to user \(status.st_uid)") }
         if status.st_mode & 0o077 != 0 { throw .socketDirectoryUnsafe(path: path, why: "other users have access to it") }
     }
 
-    /// No zero byte and no line break, so that it can stand in an argument and a line of SQL.
+    /// Whether the text is non-empty and free of NUL bytes and line breaks, so that it is safe in an argument or a line of SQL.
     static func isSpeakable(_ text: String) -> Bool {
         !text.isEmpty && !text.utf8.contains { $0 == 0 || $0 == 0x0A || $0 == 0x0D }
     }
 
-    /// FNV-1a: stable between runs, which the standard library's hashing is not.
+    /// FNV-1a, which unlike the standard library's hashing is stable across runs.
     private static func hash(_ text: String) -> UInt64 {
         text.utf8.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
     }

@@ -1,7 +1,7 @@
 import Glibc
 import Synchronization
 
-/// A count that one thread raises and another waits for.
+/// A counting semaphore whose wait can be interrupted by a `StopRequest`.
 final class Signal: Sendable {
     private let count = Mutex(0)
     private let wake = StopRequest.counter()
@@ -14,7 +14,7 @@ final class Signal: Sendable {
         _ = write(wake, &one, MemoryLayout<UInt64>.size)
     }
 
-    /// Waits for one and takes it; false when stop was asked for.
+    /// Waits until the count is positive and decrements it. Returns false if a stop was requested.
     func take(orStop stop: StopRequest) -> Bool {
         while true {
             if stop.isMade { return false }

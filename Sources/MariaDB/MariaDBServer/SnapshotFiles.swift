@@ -1,82 +1,82 @@
 package import ClusterModel
 import Glibc
 
-/// Where a snapshot's files are until they are the database's, and how they become that.
+/// Installs a physical snapshot's files as the database's files.
 ///
-///     mariadb.receiving ──swap()──► mariadb, marked      the copy that is under way, then the one that the server is to start on
-///     mariadb           ──swap()──► mariadb.before       what was there, ──accept()──► removed, or ──undo()──► back again
+///     mariadb.receiving ──swap()──► mariadb, with marker    the incoming snapshot, on which the server then starts
+///     mariadb           ──swap()──► mariadb.before          the old files, which accept() gives up and undo() restores
 ///
-/// The mark is a file in the copy itself, so that it comes and goes with it: the position that the server does not know yet. Every call waits
-/// for the disk.
+/// The marker file holds the position that the server does not know yet. It is inside the snapshot's directory, so both are renamed
+/// atomically. Every call blocks on disk I/O.
 package struct SnapshotFiles: Sendable {
-    private static let markName = "ddbnode.snapshot"
+    private static let markerName = "ddbnode.snapshot"
 
     let paths: ServerPaths
 
     init(_ paths: ServerPaths) { self.paths = paths }
 
-    /// `directory`: the node's data directory, absolute.
+    /// `directory` is the absolute path of the node's data directory.
     package init(directory: String) throws(ServerProblem) { paths = try ServerPaths(directory: directory) }
 
-    private var mark: String { paths.data + "/" + Self.markName }
+    private var marker: String { paths.data + "/" + Self.markerName }
 
-    /// Brings the files back into order after a crash; no server may run on them, and no snapshot be under way.
+    /// Restores a consistent state after a crash. No server may be running on the files and no snapshot may be in progress.
     func recover() throws(ServerProblem) {
         try System.removeTree(paths.receiving)
         try System.removeTree(paths.copying)
         guard System.exists(paths.before) else { return }
         if !System.exists(paths.data) {
-            // Between the two renames of `swap()`.
+            // The crash happened between the two renames in `swap()`.
             try System.call("rename", paths.before) { rename(paths.before, paths.data) }
             try System.syncFileSystem(of: paths.directory)
-        } else if !System.exists(mark) {
+        } else if !System.exists(marker) {
             try System.removeTree(paths.before)
         }
     }
 
-    /// Makes an empty directory for a copy.
+    /// Creates an empty directory for an incoming snapshot.
     func prepare() throws(ServerProblem) {
         try System.removeTree(paths.receiving)
         try System.makeDirectory(paths.receiving)
     }
 
-    /// Removes the copy under way.
+    /// Removes the incoming snapshot.
     package func discard() throws(ServerProblem) { try System.removeTree(paths.receiving) }
 
-    /// Takes from the whole copy what belongs to the server it was taken from, and marks it with its position; durable when this returns.
+    /// Removes the files specific to the source server, writes the position marker and syncs the snapshot to disk.
     func finish(_ position: Position) throws(ServerProblem) {
         for name in System.entries(of: paths.receiving) where Self.isForeign(name) {
             let path = paths.receiving + "/" + name
-            // A directory is somebody's database, whatever its name.
+            // A directory is a user's database, whatever its name.
             if !System.isDirectory(path) { try System.removeTree(path) }
         }
-        try PositionFile.write(paths.receiving + "/" + Self.markName, position)
+        try PositionFile.write(paths.receiving + "/" + Self.markerName, position)
         try System.syncFileSystem(of: paths.receiving)
     }
 
-    /// Logs, positions and names that hold on another server only, and what the copying program left.
+    /// Matches the source server's logs, positions and identity files, and the metadata that mariadb-backup leaves.
     private static func isForeign(_ name: String) -> Bool {
         ["binlog.", "relay", "master", "multi-master", "xtrabackup_", "mariadb_backup_", "backup-my.cnf", "auto.cnf", "tc.log", "mariadb.pid"]
             .contains { name.hasPrefix($0) }
     }
 
-    /// Puts the whole copy in the database's place; no server may run. What was there is kept aside.
+    /// Replaces the database's files with the complete snapshot and keeps the old ones. The server must be stopped.
     package func swap() throws(ServerProblem) {
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        guard System.exists(paths.receiving + "/" + Self.markName) else { throw .snapshotUnusable("it is not whole") }
+        guard System.exists(paths.receiving + "/" + Self.markerName) else { throw .snapshotUnusable("it is incomplete") }
         try System.removeTree(paths.before)
         if System.exists(paths.data) { try System.call("rename", paths.data) { rename(paths.data, paths.before) } }
         try System.call("rename", paths.receiving) { rename(paths.receiving, paths.data) }
         try System.syncFileSystem(of: paths.directory)
     }
 
-    /// Takes the snapshot's files away again, and puts back what was there; no server may run.
+    /// Removes the snapshot's files and restores the previous ones. The server must be stopped.
     package func undo() throws(ServerProblem) {
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        guard System.exists(mark) else { return }
-        // Renamed first: files half removed must not look like a database.
+        guard System.exists(marker) else { return }
+        // Rename before deleting, so that partly deleted files never look like a database.
         try System.removeTree(paths.receiving)
         try System.call("rename", paths.data) { rename(paths.data, paths.receiving) }
         if System.exists(paths.before) { try System.call("rename", paths.before) { rename(paths.before, paths.data) } }
@@ -84,21 +84,21 @@ package struct SnapshotFiles: Sendable {
         try System.removeTree(paths.receiving)
     }
 
-    /// The position of the snapshot that the server runs on without knowing its position yet; nil where there is none such.
+    /// Returns the position of an installed snapshot that has not been accepted yet, or nil if there is none.
     package func pending() throws(ServerProblem) -> Position? {
-        guard System.exists(mark) else { return nil }
-        return try PositionFile.read(mark)
+        guard System.exists(marker) else { return nil }
+        return try PositionFile.read(marker)
     }
 
-    /// The server runs on the snapshot and knows its position, durably: it is an ordinary database from now on.
+    /// Removes the marker. Call it once the server runs on the snapshot and has durably stored its position.
     package func accept() throws(ServerProblem) {
-        try System.removeTree(mark)
+        try System.removeTree(marker)
         try System.syncFileSystem(of: paths.directory)
     }
 
-    /// Removes what the snapshot replaced, once that is accepted; takes its time.
+    /// Removes the files that an accepted snapshot replaced. This can be slow.
     package func removeReplaced() throws(ServerProblem) {
-        guard !System.exists(mark) else { return }
+        guard !System.exists(marker) else { return }
         try System.removeTree(paths.before)
     }
 }

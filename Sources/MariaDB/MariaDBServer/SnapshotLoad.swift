@@ -1,8 +1,8 @@
 import Glibc
 import SystemIO
 
-/// Has the client program run a spooled snapshot's statements on a server, without a word in its binlog. `start()` once; letting go of it, or
-/// `cancel()`, ends the program. All work is done on a thread of its own.
+/// Loads a spooled logical snapshot into a server with the command-line client and binary logging disabled. Call `start()` once.
+/// `cancel()`, or releasing the instance, kills the client. All work runs on a dedicated thread.
 package final class SnapshotLoad: Sendable {
     private let directory: String
     private let login: ServerLogin
@@ -10,8 +10,8 @@ package final class SnapshotLoad: Sendable {
     private let stop = StopRequest()
 
     /// - Parameters:
-    ///   - directory: the node's data directory, absolute.
-    ///   - onEnd: called on the load's thread with what went wrong, or nil; not after `cancel()`.
+    ///   - directory: the absolute path of the node's data directory.
+    ///   - onEnd: called on the load's thread with the error, or nil on success. Not called after `cancel()`.
     package init(directory: String, _ login: ServerLogin, onEnd: @escaping @Sendable (ServerProblem?) -> Void) {
         self.directory = directory
         self.login = login
@@ -29,7 +29,7 @@ package final class SnapshotLoad: Sendable {
         }
     }
 
-    /// False when it is to stop.
+    /// Returns false if a stop was requested.
     private static func run(_ directory: String, _ login: ServerLogin, _ stop: StopRequest) throws(ServerProblem) -> Bool {
         let paths = try ServerPaths(directory: directory)
         let program = try ProgramSearch.client()

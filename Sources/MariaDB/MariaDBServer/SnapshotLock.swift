@@ -1,11 +1,12 @@
 import CSystem
 import Glibc
 
-/// Holds a data directory's snapshot files for one copy at a time: the one before may still be removing what it leaves.
+/// An exclusive lock on a data directory's snapshot files. The previous snapshot operation may still be cleaning up when the next one
+/// starts.
 final class SnapshotLock {
     private let descriptor: Int32
 
-    /// Waits for the one before, which is at its end.
+    /// Blocks until the previous holder has finished.
     init(_ paths: ServerPaths) throws(ServerProblem) {
         try System.makeDirectory(paths.directory)
         let descriptor = try System.call("open", paths.snapshotLock) { open(paths.snapshotLock, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }

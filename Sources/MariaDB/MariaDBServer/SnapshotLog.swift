@@ -1,15 +1,15 @@
 import ClusterModel
 
-/// What the copying program writes about its work.
+/// Parses the output of mariadb-backup.
 enum SnapshotLog {
-    /// The program ended well and says so itself.
+    /// Throws unless the program exited successfully and logged its completion.
     static func check(_ log: ServerLog, program: String, how: String) throws(ServerProblem) {
         guard how == ChildProcess.success, log.lastLinesAsWritten().contains(where: { $0.hasSuffix("completed OK!") }) else {
             throw .snapshotFailed(program: program, how: how, lastLogLines: log.lastLines())
         }
     }
 
-    /// From `… GTID of the last change '0-1-5'`; nil where there is none.
+    /// Parses the position from the line `… GTID of the last change '0-1-5'`. Returns nil if there is no such line.
     static func position(_ log: ServerLog) -> Position? {
         let marker = "GTID of the last change '"
         for line in log.lastLinesAsWritten().reversed() {
@@ -19,13 +19,13 @@ enum SnapshotLog {
         return nil
     }
 
-    /// From mariadb-backup's position file: file, offset and GTIDs, with tabs between them.
+    /// Parses mariadb-backup's binlog info file, whose tab-separated fields are file, offset and GTIDs.
     static func position(info text: String) -> Position? {
         let fields = text.split(separator: "\n", omittingEmptySubsequences: false).first?.split(separator: "\t") ?? []
         return fields.count > 2 ? position(list: fields[2]) : nil
     }
 
-    /// Only a position that is one: a database without a transaction is not worth a copy.
+    /// Rejects the start position, because a database without transactions needs no snapshot.
     private static func position(list: Substring) -> Position? {
         Position(list: list).flatMap { $0 == .start ? nil : $0 }
     }

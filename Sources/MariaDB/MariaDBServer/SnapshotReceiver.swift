@@ -1,11 +1,11 @@
-/// Takes a snapshot's stream, piece by piece, until it has been compared with what was sent.
+/// Receives a snapshot stream in pieces and verifies it against the sender's summary.
 package protocol SnapshotReceiver: Sendable {
-    /// Begins. Call it once.
+    /// Must be called once, before the other methods.
     func start()
     func give(_ piece: [UInt8])
-    /// That was all; it must be what `summary` says.
+    /// Ends the stream, which must match `summary`.
     func finish(_ summary: SnapshotSummary)
-    /// Ends at once; nothing is left unless it was `ready`.
+    /// Aborts and removes the received data, unless `ready` was already reported.
     func cancel()
 }
 

@@ -3,20 +3,20 @@ import Glibc
 import Synchronization
 import SystemIO
 
-/// Makes a data directory of a snapshot's stream, beside the database that is there: unpacks it, compares it with what was sent, has
-/// mariadb-backup finish it, and leaves it ready for `SnapshotFiles.swap()`.
+/// Restores a physical snapshot stream into a directory alongside the current database: unpacks it, verifies it, runs `mariadb-backup
+/// --prepare` and leaves it ready for `SnapshotFiles.swap()`.
 ///
-/// It has one life: `start()`, `give()` for each piece, `finish()`; or `cancel()` at any time, which removes what there is. What was given and
-/// not yet `taken` waits in memory: whoever gives must keep that small. All work is done on a thread of its own.
+/// An instance is single-use: call `start()`, `give()` for each piece, then `finish()`, or `cancel()` at any time. Pieces are buffered in
+/// memory until they are reported as `taken`, so the caller must apply backpressure. All work runs on a dedicated thread.
 package final class SnapshotRestore: Sendable {
     package enum Event: Sendable, Equatable {
-        /// So many of the bytes given have gone to the unpacking program, from the first on.
+        /// The total number of bytes consumed so far.
         case taken(UInt64)
-        /// All is unpacked and is what was sent; the program that makes it consistent runs.
+        /// The stream is unpacked and verified, and `mariadb-backup --prepare` is running.
         case preparing
-        /// The copy is whole and on disk.
+        /// The snapshot is complete and durable.
         case ready(Position)
-        /// The copy is gone.
+        /// The restore failed and its files were removed.
         case failed(ServerProblem)
     }
 
@@ -26,8 +26,8 @@ package final class SnapshotRestore: Sendable {
     }
 
     private static let pipeBytes: Int32 = 1 << 20
-    /// How much comes until the system is told to write it to the disk. It would begin much later by itself, and the end would wait for all of it.
-    /// With many files it is more, as each is looked at then.
+    /// The number of bytes after which writeback is started. The kernel would start much later, and the final sync would wait for all the
+    /// data. The interval grows with the number of files, because each round visits all of them.
     private static let writeOutBytes: UInt64 = 64 << 20
     private static let writeOutBytesPerFile: UInt64 = 64 << 10
 
@@ -43,8 +43,8 @@ package final class SnapshotRestore: Sendable {
     }
 
     /// - Parameters:
-    ///   - directory: the node's data directory, absolute.
-    ///   - onEvent: called on the restore's thread; it must return soon.
+    ///   - directory: the absolute path of the node's data directory.
+    ///   - onEvent: called on the restore's thread. It must not block.
     package init(directory: String, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
         self.directory = directory
         self.digest = digest
@@ -53,7 +53,6 @@ package final class SnapshotRestore: Sendable {
 
     deinit { stop.make() }
 
-    /// Begins. Call it once.
     package func start() {
         let (directory, digest, stop, inbox, onEvent) = (directory, digest, stop, inbox, onEvent)
         SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(ServerProblem) in
@@ -63,10 +62,8 @@ package final class SnapshotRestore: Sendable {
 
     package func give(_ piece: [UInt8]) { send(.piece(piece)) }
 
-    /// That was all; it must be what `summary` says.
     package func finish(_ summary: SnapshotSummary) { send(.finish(summary)) }
 
-    /// Ends at once, and removes the copy unless it was `ready`.
     package func cancel() { stop.make() }
 
     private func send(_ command: Command) {
@@ -74,7 +71,7 @@ package final class SnapshotRestore: Sendable {
         inbox.signal.make()
     }
 
-    /// What one restore does, in order, on its thread.
+    /// The steps of one restore, which run on its thread.
     private struct Work {
         let files: SnapshotFiles
         let digest: any StreamDigest
@@ -97,10 +94,10 @@ package final class SnapshotRestore: Sendable {
 
         private var paths: ServerPaths { files.paths }
 
-        /// Nil when it is to stop.
+        /// Returns nil if a stop was requested.
         private func unpack() throws(ServerProblem) -> SnapshotSummary? {
             let program = try ProgramSearch.unpacker()
-            // Looked for now: without it all that is received would be of no use.
+            // Fail before the transfer if mariadb-backup is missing.
             _ = try ProgramSearch.backup()
             let log = try newLog()
             let pipe = try PipeEnd.pair(bytes: SnapshotRestore.pipeBytes)
@@ -128,7 +125,7 @@ package final class SnapshotRestore: Sendable {
             return try ServerLog(path: paths.snapshotLog)
         }
 
-        /// Passes the pieces on, until the last; nil when it is to stop.
+        /// Writes the pieces to the pipe until the stream ends. Returns nil if a stop was requested.
         private func feed(_ pipe: PipeEnd, _ child: ChildProcess, _ log: ServerLog) throws(ServerProblem) -> (SnapshotSummary, UInt64)? {
             var taken: UInt64 = 0
             var writesOutAt = SnapshotRestore.writeOutBytes
@@ -167,13 +164,13 @@ package final class SnapshotRestore: Sendable {
             return try result.get()
         }
 
-        /// False when it is to stop.
+        /// Runs `mariadb-backup --prepare`. Returns false if a stop was requested.
         private func makeConsistent(_ summary: SnapshotSummary) throws(ServerProblem) -> Bool {
             report(.preparing)
             let log = try newLog()
             let child = try ChildProcess(
                 try ProgramSearch.backup(),
-                // The copy's own option file has the page size and the layout of the system tablespace.
+                // The snapshot's own option file specifies the page size and the layout of the system tablespace.
                 ["--defaults-file=\(paths.receiving)/backup-my.cnf", "--prepare", "--target-dir=\(paths.receiving)", "--tmpdir=\(paths.receiving)"],
                 in: paths.receiving, log: log)
             guard child.wait(stop: stop, untilMs: .max) == .exit else {

@@ -3,23 +3,23 @@ import Glibc
 import Synchronization
 import SystemIO
 
-/// Where a running server is, and how a copy of it is made.
+/// The server to take a snapshot of, and the method to use.
 package struct SnapshotSourceOptions: Sendable {
     package enum Kind: Sendable, Equatable {
-        /// Of the private server's files, by mariadb-backup.
+        /// A copy of the private server's files, made by mariadb-backup.
         case physical
-        /// Statements, by mariadb-dump. Nothing may be applied meanwhile where the server is a replica.
+        /// SQL statements, written by mariadb-dump. A replica must not apply transactions during the dump.
         case logical
     }
 
-    /// The node's data directory, absolute.
+    /// The absolute path of the node's data directory.
     package var directory: String
-    /// An account that may do everything.
+    /// An account with all privileges.
     package var login: ServerLogin
     package var kind = Kind.physical
-    /// The server is a replica, whose position is exact only while it applies nothing: mariadb-backup stops that, and starts it again at its end.
+    /// A replica's position is exact only while it applies nothing, so mariadb-backup stops the apply thread and restarts it at the end.
     package var isReplica = false
-    /// How many files are copied at a time.
+    /// The number of files that are copied concurrently.
     package var parallel = 2
 
     package init(directory: String, login: ServerLogin) {
@@ -28,19 +28,19 @@ package struct SnapshotSourceOptions: Sendable {
     }
 }
 
-/// A copy of the running server as a stream, a piece at a time: by mariadb-backup its files as they are at the end of the copy, by mariadb-dump
-/// statements that make its databases as they are at the copy's beginning.
+/// Streams a snapshot of the running server. A physical snapshot (mariadb-backup) is consistent as of the end of the copy, and a logical
+/// one (mariadb-dump) as of its start.
 ///
-/// It has one life: `start()`, then `next()` for each piece, until `finished` or `failed`. A piece is read only when it is asked for, so the
-/// program waits at its pipe for whoever takes the stream. All work is done on a thread of its own; letting go of it ends the program.
+/// An instance is single-use: call `start()`, then `next()` for each piece until `finished` or `failed`. Pieces are read on demand, so a
+/// slow consumer blocks the program on its pipe. All work runs on a dedicated thread. Releasing the instance kills the program.
 /// Sources: https://mariadb.com/kb/en/mariabackup/ https://mariadb.com/kb/en/mariadb-dump/
 package final class SnapshotSource: Sendable {
     package enum Event: Sendable, Equatable {
-        /// The answer to one `next()`; never empty.
+        /// The response to one `next()`. Never empty.
         case piece([UInt8])
-        /// Also the answer to a `next()`: all was given, and the program says that it is right.
+        /// The response to the last `next()`: the stream is complete and the program reported success.
         case finished(SnapshotSummary)
-        /// Nothing follows.
+        /// No further events follow.
         case failed(ServerProblem)
     }
 
@@ -53,7 +53,7 @@ package final class SnapshotSource: Sendable {
     private let stop = StopRequest()
     private let asked = Signal()
 
-    /// - Parameter onEvent: called on the source's thread; it must return soon.
+    /// - Parameter onEvent: called on the source's thread. It must not block.
     package init(_ options: SnapshotSourceOptions, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
         self.options = options
         self.digest = digest
@@ -62,8 +62,8 @@ package final class SnapshotSource: Sendable {
 
     deinit { stop.make() }
 
-    /// About how long the stream of a physical copy will be: the files of tables and of InnoDB itself, without the redo log that is written meanwhile.
-    /// Nil for a logical one. It looks at every file, so it is not for an event loop.
+    /// Estimates a physical snapshot's size from the table and system files, excluding the redo log that is written during the copy.
+    /// Returns nil for a logical snapshot. It visits every file, so it must not run on an event loop.
     package static func expectedBytes(_ options: SnapshotSourceOptions) -> UInt64? {
         guard options.kind == .physical, let data = try? ServerPaths(directory: options.directory).data else { return nil }
         return System.entries(of: data).reduce(0) { sum, name in
@@ -72,7 +72,7 @@ package final class SnapshotSource: Sendable {
         }
     }
 
-    /// Begins the copy. Call it once.
+    /// Starts the snapshot. Call it once.
     package func start() {
         let (options, digest, stop, asked, onEvent) = (options, digest, stop, asked, onEvent)
         SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(ServerProblem) in
@@ -80,13 +80,13 @@ package final class SnapshotSource: Sendable {
         }
     }
 
-    /// Asks for one more event.
+    /// Requests one more event.
     package func next() { asked.make() }
 
-    /// Ends the copy at once; nothing more is reported for sure but what is under way.
+    /// Aborts the snapshot. An event that is already in flight may still be reported.
     package func cancel() { stop.make() }
 
-    /// What one copy does, in order, on its thread.
+    /// The steps of one snapshot, which run on its thread.
     private struct SnapshotCopy {
         let options: SnapshotSourceOptions
         let digest: any StreamDigest
@@ -103,7 +103,7 @@ package final class SnapshotSource: Sendable {
             try System.makeDirectory(paths.copying)
             defer { try? System.removeTree(paths.copying) }
             let login = paths.copying + "/login.cnf"
-            // Not on the command line, which every user of the machine can read.
+            // The password goes in a file because every local user can read a command line.
             try System.writePrivate(login, try options.login.file())
             try System.removeTree(paths.snapshotLog)
             let log = try ServerLog(path: paths.snapshotLog)
@@ -132,17 +132,17 @@ package final class SnapshotSource: Sendable {
 
         private func backupPosition(_ log: ServerLog, _ how: String) throws(ServerProblem) -> Position {
             try SnapshotLog.check(log, program: "mariadb-backup --backup", how: how)
-            guard let position = SnapshotLog.position(log) else { throw .snapshotUnusable("mariadb-backup told no position") }
+            guard let position = SnapshotLog.position(log) else { throw .snapshotUnusable("mariadb-backup reported no binlog position") }
             return position
         }
 
         private func dumpPosition(_ log: ServerLog, _ how: String, _ tail: DumpTail) throws(ServerProblem) -> Position {
             guard how == ChildProcess.success else { throw .snapshotFailed(program: "mariadb-dump", how: how, lastLogLines: log.lastLines()) }
-            guard let position = tail.position else { throw .snapshotUnusable("mariadb-dump told no position, or not that it is complete") }
+            guard let position = tail.position else { throw .snapshotUnusable("mariadb-dump's output lacks the position or the completion marker") }
             return position
         }
 
-        /// Hands the stream out; how long it was, or nil when it is to stop.
+        /// Reports the stream in pieces and returns its length, or nil if a stop was requested.
         private func pass(_ pipe: PipeEnd, _ tail: inout DumpTail) throws(ServerProblem) -> UInt64? {
             var total: UInt64 = 0
             let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: SnapshotSource.pieceBytesMax, alignment: 16)
@@ -159,7 +159,7 @@ package final class SnapshotSource: Sendable {
                         break fill
                     }
                 }
-                // The one event asked for is then the end.
+                // The caller answers this request with the final event.
                 if filled == 0, isOver { return total }
                 let piece = UnsafeRawBufferPointer(rebasing: buffer[..<filled])
                 digest.update(piece)

@@ -2,7 +2,7 @@ import Dispatch
 import Glibc
 import Synchronization
 
-/// Keeps a logical snapshot's stream in a file, and compares it with what was sent: until then nothing of the database is touched.
+/// Spools a logical snapshot to a file and verifies it, so that the database is not modified before the whole stream is known to be intact.
 package final class SnapshotSpool: SnapshotReceiver {
     private let directory: String
     private let digest: any StreamDigest
@@ -13,7 +13,7 @@ package final class SnapshotSpool: SnapshotReceiver {
     private struct File {
         var descriptor: Int32 = -1
         var bytes: UInt64 = 0
-        /// Nothing more is written, or told.
+        /// Whether the spool has ended, after which nothing is written or reported.
         var isOver = false
 
         mutating func close() {
@@ -24,8 +24,8 @@ package final class SnapshotSpool: SnapshotReceiver {
     }
 
     /// - Parameters:
-    ///   - directory: the node's data directory, absolute.
-    ///   - onEvent: called on a queue of its own; it must return soon. Of the events `preparing` does not come.
+    ///   - directory: the absolute path of the node's data directory.
+    ///   - onEvent: called on a private queue. It must not block. `preparing` is never reported.
     package init(directory: String, digest: any StreamDigest, onEvent: @escaping @Sendable (SnapshotRestore.Event) -> Void) {
         self.directory = directory
         self.digest = digest
@@ -60,7 +60,7 @@ package final class SnapshotSpool: SnapshotReceiver {
     }
 
     private func open(_ paths: ServerPaths) throws(ServerProblem) -> SnapshotRestore.Event? {
-        // Looked for now: without it all that is received would be of no use.
+        // Fail before the transfer if the client program is missing.
         _ = try ProgramSearch.client()
         try System.writePrivate(paths.spooling, "")
         let descriptor = try System.call("open", paths.spooling) { Glibc.open(paths.spooling, O_WRONLY | O_CLOEXEC) }

@@ -1,19 +1,19 @@
 package import ClusterModel
 
-/// A digest of a stream, fed piece by piece from one thread and read when all is fed.
+/// An incremental digest, updated from one thread and read at the end of the stream.
 package protocol StreamDigest: AnyObject, Sendable {
     func update(_ bytes: UnsafeRawBufferPointer)
-    /// Of all that was fed; to be read once.
+    /// Returns the digest of all the input. Call it once.
     func value() -> [UInt8]
 }
 
-/// What a whole snapshot is known by on both sides.
+/// The data with which a receiver verifies a complete snapshot.
 package struct SnapshotSummary: Sendable, Equatable {
-    /// Of the stream.
+    /// The length of the stream.
     package let bytes: UInt64
-    /// Of the stream.
+    /// The digest of the stream.
     package let digest: [UInt8]
-    /// What the copied database had executed.
+    /// The last transaction that the snapshot contains.
     package let position: Position
 
     package init(bytes: UInt64, digest: [UInt8], position: Position) {
@@ -22,11 +22,11 @@ package struct SnapshotSummary: Sendable, Equatable {
         self.position = position
     }
 
-    /// Fails where what came is not what was sent.
+    /// Throws if the received stream's length or digest differs from the sender's.
     func check(bytes found: UInt64, _ digest: any StreamDigest) throws(ServerProblem) {
-        guard bytes == found else { throw .snapshotUnusable("\(found) bytes came of \(bytes)") }
+        guard bytes == found else { throw .snapshotUnusable("received \(found) of \(bytes) bytes") }
         guard !self.digest.isEmpty, self.digest == digest.value() else {
-            throw .snapshotUnusable("its digest is another than that of what was sent")
+            throw .snapshotUnusable("its digest does not match the sender's")
         }
     }
 }

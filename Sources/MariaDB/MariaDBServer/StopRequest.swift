@@ -2,25 +2,25 @@ import CSystem
 import Glibc
 import Synchronization
 
-/// A wish to stop that any thread can make, once and for all, and that a thread can wait for together with other descriptors.
+/// A cancellation flag that any thread can set, permanently, and that a thread can poll together with other descriptors.
 final class StopRequest: Sendable {
-    /// Readable for good once stop was asked for; -1 when the system had no descriptor left.
+    /// An eventfd that stays readable once a stop is requested, or -1 if no descriptor was available.
     let descriptor: Int32
     private let kills = Atomic(false)
     private let lasts = Atomic(false)
 
     init() { descriptor = Self.counter() }
 
-    /// A descriptor that becomes readable by a write of eight bytes; -1 when the system has none left.
+    /// Creates an eventfd, which an 8-byte write makes readable. Returns -1 if no descriptor is available.
     static func counter() -> Int32 { ddb_event() }
 
     deinit { if descriptor >= 0 { close(descriptor) } }
 
-    /// The stop that is asked for, or will be, is a SIGKILL.
+    /// Makes the current or a future stop use SIGKILL.
     func kill() { kills.store(true, ordering: .sequentiallyConsistent) }
     var isKill: Bool { kills.load(ordering: .sequentiallyConsistent) }
 
-    /// The server is not started again after an end of its own.
+    /// Prevents a restart after the server's next unexpected exit.
     func makeLast() { lasts.store(true, ordering: .sequentiallyConsistent) }
     var isLast: Bool { lasts.load(ordering: .sequentiallyConsistent) }
 
@@ -31,7 +31,7 @@ final class StopRequest: Sendable {
 
     var isMade: Bool { wait(ms: 0) }
 
-    /// Waits until stop is asked for, or that long; true when it was.
+    /// Waits up to `ms` for a stop request and returns whether there is one.
     func wait(ms: UInt64) -> Bool {
         Wait.first(stop: self, untilMs: System.monotonicMs() + ms) == .stop
     }

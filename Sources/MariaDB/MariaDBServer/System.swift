@@ -4,7 +4,7 @@ import SystemIO
 
 /// Thin wrappers that turn errno into a `ServerProblem`.
 enum System {
-    /// Runs a call that answers -1 on failure, again when a signal interrupted it.
+    /// Runs a system call that returns -1 on failure, retrying on EINTR.
     @discardableResult
     static func call(_ trying: String, _ path: String, _ body: () -> Int32) throws(ServerProblem) -> Int32 {
         while true {
@@ -24,7 +24,7 @@ enum System {
         access(path, F_OK) == 0
     }
 
-    /// Makes the directory and those above it, as far as they are missing; private to this user.
+    /// Creates the directory and any missing parents, with mode 0700.
     static func makeDirectory(_ path: String) throws(ServerProblem) {
         if isDirectory(path) { return }
         if let slash = path.lastIndex(of: "/"), slash != path.startIndex { try makeDirectory(String(path[..<slash])) }
@@ -38,12 +38,12 @@ enum System {
         return stat(path, &status) == 0 && status.st_mode & S_IFMT == S_IFDIR
     }
 
-    /// The entries of a directory without `.` and `..`; empty when it cannot be read.
+    /// Returns the entries of a directory except `.` and `..`, or none if it is unreadable.
     static func entries(of path: String) -> [String] {
         (try? FileIO.names(in: path)) ?? []
     }
 
-    /// The size of a file, or of all files in a directory; links are not followed, and what can't be read counts for nothing.
+    /// Returns the size of a file or a directory tree. Symbolic links are not followed, and unreadable entries count as 0.
     static func treeBytes(_ path: String) -> UInt64 {
         var status = stat()
         guard lstat(path, &status) == 0 else { return 0 }
@@ -51,7 +51,7 @@ enum System {
         return entries(of: path).reduce(0) { $0 + treeBytes(path + "/" + $1) }
     }
 
-    /// Removes a file, or a directory with all in it; links are removed, not followed. Nothing there is no error.
+    /// Removes a file or a directory tree without following symbolic links. A missing path is not an error.
     static func removeTree(_ path: String) throws(ServerProblem) {
         var status = stat()
         guard lstat(path, &status) == 0 else { return }
@@ -63,7 +63,7 @@ enum System {
         }
     }
 
-    /// At most `bytesMax` of a file, from `offset` on; nil when it cannot be read.
+    /// Reads at most `bytesMax` bytes from `offset`. Returns nil if the file is unreadable.
     static func read(_ path: String, from offset: Int = 0, bytesMax: Int) -> [UInt8]? {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         if descriptor < 0 { return nil }
@@ -71,7 +71,7 @@ enum System {
         return try? FileIO.read(descriptor, from: offset, count: bytesMax)
     }
 
-    /// Writes a new file that only this user can read; an old one of that name is removed first, never written into.
+    /// Writes a new file with mode 0600. An existing file is removed first, never overwritten in place.
     static func writePrivate(_ path: String, _ text: String) throws(ServerProblem) {
         try removeTree(path)
         let descriptor = try call("create", path) { open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600) }
@@ -81,15 +81,15 @@ enum System {
         }
     }
 
-    /// Makes all that was written to the path's file system durable.
+    /// Makes all writes to the path's file system durable (syncfs).
     static func syncFileSystem(of path: String) throws(ServerProblem) {
         let descriptor = try call("open", path) { open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC) }
         defer { close(descriptor) }
         try call("sync", path) { ddb_sync_filesystem(descriptor) }
     }
 
-    /// Has the system begin to write the files in a directory, and in those within, to the disk: the sync that follows has less to wait for, and
-    /// says what failed. Returns how many files there are.
+    /// Starts writeback for all files in a directory tree and returns their number. This shortens the later sync, which also reports any
+    /// errors.
     static func beginSync(of directory: String) -> Int {
         var files = 0
         for name in entries(of: directory) {

@@ -1,10 +1,10 @@
 import Glibc
 
-/// What a wait ended with.
+/// The event that ended a wait.
 enum Wait: Equatable {
     case stop, exit, readable, timeout
 
-    /// Blocks the calling thread until one of these happens; when several did, the first in this order counts: exit, stop, readable.
+    /// Blocks until an event occurs or the deadline passes. Simultaneous events have the priority exit, stop, readable.
     static func first(stop: StopRequest?, exitOf process: Int32 = -1, readable: Int32 = -1, untilMs: UInt64) -> Wait {
         while true {
             var watched = [process, stop?.descriptor ?? -1, readable].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
