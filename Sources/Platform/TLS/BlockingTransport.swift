@@ -1,11 +1,11 @@
 package import EventLoop
 
-/// A blocking connection's own side of TLS.
+/// The client side of TLS for a blocking connection.
 package final class BlockingTransport {
     private let transport: any Transport
     private let room = UnsafeMutableRawBufferPointer.allocate(byteCount: 96 << 10, alignment: 16)
 
-    /// The bytes that the node sends at once are at most so many.
+    /// The most bytes from the node that may be passed in at a time.
     package static let chunkBytesMax = 64 << 10
 
     package init(_ transport: any Transport) { self.transport = transport }
@@ -28,9 +28,9 @@ package final class BlockingTransport {
 
     package struct Opened {
         package var bytes: [UInt8] = []
-        /// What the node is to be told by itself.
+        /// TLS protocol data to send back to the node.
         package var answer: [UInt8] = []
-        /// The node has no more to say.
+        /// Whether the node has closed the TLS stream.
         package var isLast = false
     }
 

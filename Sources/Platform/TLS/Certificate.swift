@@ -5,12 +5,12 @@ import EventLoop
 final class Certificate {
     let pointer: OpaquePointer
 
-    /// Takes it over.
+    /// Takes ownership of `pointer`.
     init(_ pointer: OpaquePointer) { self.pointer = pointer }
 
     deinit { X509_free(pointer) }
 
-    /// All that stand one behind the other in a text.
+    /// Parses all certificates in a PEM text.
     static func all(in text: [UInt8]) throws(TransportError) -> [Certificate] {
         var found: [Certificate] = []
         try PEM.read(text) { reader in
@@ -25,7 +25,7 @@ final class Certificate {
         CertificateNames(subject: Self.bytes(of: X509_get_subject_name(pointer)), issuer: Self.bytes(of: X509_get_issuer_name(pointer)))
     }
 
-    /// Nil where there is none, or several.
+    /// The subject's common name, or nil unless there is exactly one.
     var commonName: String? {
         let name = X509_get_subject_name(pointer)
         let first = X509_NAME_get_index_by_NID(name, NID_commonName, -1)
@@ -44,13 +44,13 @@ final class Certificate {
         return Array(UnsafeBufferPointer(start: start, count: count))
     }
 
-    /// SHA-256 of all of it.
+    /// The SHA-256 digest of the certificate.
     var fingerprint: [UInt8] {
         var digest = [UInt8](repeating: 0, count: 32)
         return X509_digest(pointer, EVP_sha256(), &digest, nil) == 1 ? digest : []
     }
 
-    /// Until it ends; below zero where it has.
+    /// The time until the certificate expires. Negative if it has expired.
     var secondsLeft: Int {
         var days: Int32 = 0, seconds: Int32 = 0
         guard ASN1_TIME_diff(&days, &seconds, nil, X509_get0_notAfter(pointer)) == 1 else { return -1 }
@@ -59,7 +59,7 @@ final class Certificate {
 }
 
 enum PEM {
-    /// Goes through a text with `next` until that finds nothing more, and counts. What is broken within is no end.
+    /// Calls `next` until it returns false and returns the number of objects read. Throws if a malformed object ended the reading.
     @discardableResult
     static func read(_ text: [UInt8], _ next: (OpaquePointer?) -> Bool) throws(TransportError) -> Int {
         let memory = BIO_new(BIO_s_mem())

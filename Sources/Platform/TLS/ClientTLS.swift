@@ -1,16 +1,16 @@
-/// How clients are let in by TLS: what they are shown, and what is asked of them.
+/// The TLS settings for client connections.
 package struct ClientTLS: Sendable, Equatable {
     package var identity: TLSIdentity
-    /// Certificates that vouch for those of clients, as PEM; nil: clients are asked for none.
+    /// The CA certificates for verifying clients, as PEM. If nil, no client certificate is requested.
     package var authorities: [UInt8]?
-    /// Lists of certificates that are taken back, as PEM: one of each authority.
+    /// The certificate revocation lists as PEM, one for each CA.
     package var revocations: [UInt8]?
     package var minimum = TLSContext.Version.tls12
-    /// OpenSSL's names with `:` between them; nil: its own choice, without what is weak.
+    /// OpenSSL cipher names separated by `:`, or nil for the default set of strong ciphers.
     package var ciphers: String?
-    /// For the key exchange, likewise; nil: those of the system.
+    /// Key exchange groups separated by `:`, or nil for the system default.
     package var groups: String?
-    /// Who comes without TLS is refused.
+    /// Whether clients without TLS are refused.
     package var isRequired = false
 
     package init(identity: TLSIdentity) { self.identity = identity }

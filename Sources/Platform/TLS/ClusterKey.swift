@@ -1,11 +1,11 @@
 import Digests
 
-/// What nodes prove to each other by TLS itself, without certificates: that they know the cluster's secret.
+/// The TLS 1.3 pre-shared key (RFC 8446, 4.2.11) with which nodes prove that they know the cluster secret, without certificates.
 ///
-/// A key of TLS 1.3 that both sides have beforehand (RFC 8446, 4.2.11), together with a fresh exchange: who sits in the middle without the secret can't
-/// finish the handshake, and who learns the secret later can't read what was recorded.
+/// It is combined with an ephemeral key exchange. A man in the middle without the secret cannot complete the handshake, and learning the
+/// secret later does not decrypt recorded traffic (forward secrecy).
 package struct ClusterKey: Sendable, Equatable {
-    /// By which the other side finds it among its own; it tells nothing of the secret that the handshake itself would not.
+    /// The PSK identity, by which the peer selects the key. It reveals no more about the secret than the handshake does.
     let identity: [UInt8]
     let key: [UInt8]
 

@@ -1,30 +1,30 @@
 package import EventLoop
 import Synchronization
 
-/// How the node reaches its private database for accounts that may log in by TLS alone: the server, which sees nobody but the node, is to find what the account
-/// asks of its client's connection.
+/// TLS from the node to its private database, for accounts that require TLS. The server sees only the node's connection, so that connection
+/// must meet the account's requirements in the same way as the client's.
 ///
-/// Of a client's certificate the names count, so the node shows one of its own making with the same names. The server believes who the node vouches for.
+/// The server checks a certificate's subject and issuer, so the node issues one with the client's names from its own CA.
 package final class DatabaseTLS: Sendable {
-    private static let keptMax = 256
+    private static let cachedContextsMax = 256
 
     private let authority: TLSIdentity
     private let isBelieved: Bool
-    /// What the server shows.
+    /// The server's key and certificate.
     package let server: TLSIdentity
     private let contexts = Mutex<[TransportAgreement: TLSContext]>([:])
 
-    /// - Parameter isBelieved: the server was told whom to believe; another one would refuse certificates that it can't judge.
+    /// - Parameter isBelieved: whether the server trusts the node's CA. Otherwise it would refuse the certificates, so none is presented.
     package init(isBelieved: Bool) throws(TransportError) {
         self.isBelieved = isBelieved
         authority = try TLSIdentity.make("ddbnode", .authority)
         server = try TLSIdentity.make("ddbnode database", .server(["localhost"]))
     }
 
-    /// What the server is to believe, as PEM.
+    /// The CA certificates that the server must trust, as PEM.
     package var authorities: [UInt8] { authority.certificates }
 
-    /// For a connection of a client that has agreed on that with the node.
+    /// Returns a transport that mirrors the TLS parameters that a client negotiated with the node.
     package func transport(like client: TransportAgreement) throws(TransportError) -> any Transport {
         if let known = contexts.withLock({ $0[client] }) { return try known.transport() }
         let identity = try (isBelieved ? client.certificate : nil).map { (names) throws(TransportError) in
@@ -32,7 +32,7 @@ package final class DatabaseTLS: Sendable {
         }
         let new = try TLSContext.toServer(identity: identity, ciphers: client.version == "TLSv1.3" ? client.cipher : nil)
         contexts.withLock {
-            if $0.count >= Self.keptMax { $0 = [:] }
+            if $0.count >= Self.cachedContextsMax { $0 = [:] }
             $0[client] = new
         }
         return try new.transport()

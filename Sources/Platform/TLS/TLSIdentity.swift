@@ -1,10 +1,10 @@
 import COpenSSL
 package import EventLoop
 
-/// A key and the certificate that goes with it, as PEM.
+/// A private key and its certificate, as PEM.
 package struct TLSIdentity: Sendable, Equatable {
     package let key: [UInt8]
-    /// The node's own first, then those that vouch for it.
+    /// The leaf certificate, followed by its chain.
     package let certificates: [UInt8]
 
     package init(key: [UInt8], certificates: [UInt8]) { (self.key, self.certificates) = (key, certificates) }
@@ -14,40 +14,40 @@ package struct TLSIdentity: Sendable, Equatable {
         guard let own = chain.first else { throw .openSSL("there is no certificate in it") }
         guard SSL_CTX_use_certificate(context, own.pointer) == 1 else { throw .openSSL("the certificate can't be used") }
         for next in chain.dropFirst() where ddb_add_to_chain(context, next.pointer) != 1 {
-            throw .openSSL("a certificate behind the first can't be used")
+            throw .openSSL("an intermediate certificate can't be used")
         }
         let key = try privateKey()
         defer { EVP_PKEY_free(key) }
-        guard SSL_CTX_use_PrivateKey(context, key) == 1 else { throw .openSSL("the key does not go with the certificate") }
+        guard SSL_CTX_use_PrivateKey(context, key) == 1 else { throw .openSSL("the key does not match the certificate") }
     }
 
     private func privateKey() throws(TransportError) -> OpaquePointer? {
         var found: OpaquePointer?
-        // A key that needs a password is no key for a program that starts by itself.
+        // Refuse encrypted keys, because the node starts unattended and cannot prompt for a password.
         _ = try? PEM.read(key) {
             found = found ?? PEM_read_bio_PrivateKey($0, nil, { _, _, _, _ in 0 }, nil)
             return false
         }
-        guard let found else { throw TransportError("there is no key in it that can be read without a password") }
+        guard let found else { throw TransportError("it contains no private key that can be read without a password") }
         return found
     }
 
-    /// Until the first certificate ends; below zero where it has.
+    /// The time until the leaf certificate expires. Negative if it has expired.
     package var secondsLeft: Int { (try? Certificate.all(in: certificates).first?.secondsLeft) ?? -1 }
 
-    // MARK: Made here
+    // MARK: Generating certificates
 
     private static let days = 3650
 
     package enum Kind: Sendable {
-        /// It serves, and is reached by these names and addresses.
+        /// A server with these host names and addresses.
         case server([String])
         case client
-        /// It vouches for others.
+        /// A certificate authority.
         case authority
     }
 
-    /// A new one that nobody vouches for.
+    /// Creates a key and a self-signed certificate.
     package static func make(_ name: String, _ kind: Kind) throws(TransportError) -> TLSIdentity {
         let subject = X509_NAME_new()
         defer { X509_NAME_free(subject) }
@@ -55,8 +55,8 @@ package struct TLSIdentity: Sendable, Equatable {
         return try make(subject, kind, by: nil)
     }
 
-    /// A new one that this one vouches for.
-    /// - Parameter name: as X.509 encodes it.
+    /// Creates a key and a certificate signed by this identity.
+    /// - Parameter name: the DER-encoded subject name.
     func issue(_ name: [UInt8], _ kind: Kind) throws(TransportError) -> TLSIdentity {
         let subject = name.withUnsafeBufferPointer { bytes -> OpaquePointer? in
             var start = bytes.baseAddress
@@ -68,7 +68,7 @@ package struct TLSIdentity: Sendable, Equatable {
     }
 
     private static func make(_ subject: OpaquePointer?, _ kind: Kind, by authority: TLSIdentity?) throws(TransportError) -> TLSIdentity {
-        guard let key = ddb_make_key(), let made = X509_new() else { throw .openSSL("no key can be made") }
+        guard let key = ddb_make_key(), let made = X509_new() else { throw .openSSL("cannot generate a key") }
         let certificate = Certificate(made)
         defer { EVP_PKEY_free(key) }
         var serial: UInt64 = 0
@@ -83,24 +83,24 @@ package struct TLSIdentity: Sendable, Equatable {
         defer { if let issuer { EVP_PKEY_free(issuer.1) } }
         X509_set_issuer_name(made, issuer.map { X509_get_subject_name($0.0?.pointer) } ?? subject)
         var extensions = [(NID_subject_key_identifier, "hash")] + kind.extensions
-        // Else who has the name of whoever vouches for it would count as its own authority.
+        // Without this extension, a certificate whose subject equals its issuer would be treated as self-signed.
         if authority != nil { extensions.append((NID_authority_key_identifier, "keyid:always")) }
         for (number, text) in extensions { try add(number, text, to: made, by: issuer?.0?.pointer ?? made) }
-        guard X509_sign(made, issuer?.1 ?? key, EVP_sha256()) > 0 else { throw .openSSL("no certificate can be made") }
+        guard X509_sign(made, issuer?.1 ?? key, EVP_sha256()) > 0 else { throw .openSSL("cannot sign the certificate") }
         return TLSIdentity(
             key: PEM.text { PEM_write_bio_PrivateKey($0, key, nil, nil, 0, nil, nil) },
             certificates: PEM.text { PEM_write_bio_X509($0, certificate.pointer) } + (authority?.certificates ?? []))
     }
 
     private static func add(_ number: Int32, _ text: String, to certificate: OpaquePointer, by issuer: OpaquePointer) throws(TransportError) {
-        guard let made = ddb_make_extension(issuer, certificate, number, text) else { throw .openSSL("\(text) can't stand in a certificate") }
+        guard let made = ddb_make_extension(issuer, certificate, number, text) else { throw .openSSL("invalid certificate extension \(text)") }
         defer { X509_EXTENSION_free(made) }
         X509_add_ext(certificate, made, -1)
     }
 }
 
 extension TLSIdentity.Kind {
-    /// As OpenSSL's configuration writes them.
+    /// The X.509 extensions, in OpenSSL's configuration syntax.
     fileprivate var extensions: [(Int32, String)] {
         switch self {
         case .authority: [(NID_basic_constraints, "critical,CA:TRUE")]

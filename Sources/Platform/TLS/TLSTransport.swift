@@ -2,25 +2,25 @@ import COpenSSL
 import EventLoop
 import Glibc
 
-/// One connection's TLS, by OpenSSL, which reads and writes bytes of ours and no socket.
+/// The TLS state of one connection. OpenSSL reads and writes memory buffers instead of the socket.
 final class TLSTransport: Transport {
     private let context: TLSContext
     let ssl: OpaquePointer
     private(set) var isReady = false
-    /// The other side has shown by TLS that it knows the cluster's secret.
+    /// Whether the peer proved in the handshake that it knows the cluster secret.
     private(set) var isNode = false
     private(set) var agreement: TransportAgreement?
-    /// By which both sides know each other.
+    /// The pre-shared key that this connection uses.
     private(set) var key: ClusterKey?
     private var input = UnsafeRawBufferPointer(start: nil, count: 0)
     private var output: [UInt8] = []
-    /// OpenSSL reads it after it was given.
+    /// The PSK identity, kept alive because OpenSSL reads it after the callback returns.
     private var offeredIdentity: UnsafeMutablePointer<UInt8>?
 
     init(_ context: TLSContext) throws(TransportError) {
-        guard let ssl = SSL_new(context.pointer) else { throw .openSSL("no TLS for this connection") }
+        guard let ssl = SSL_new(context.pointer) else { throw .openSSL("cannot set up TLS for this connection") }
         (self.context, self.ssl) = (context, ssl)
-        guard let method = Self.method, let bio = BIO_new(method) else { throw .openSSL("no TLS for this connection") }
+        guard let method = Self.method, let bio = BIO_new(method) else { throw .openSSL("cannot set up TLS for this connection") }
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
         SSL_set_bio(ssl, bio, bio)
@@ -35,7 +35,7 @@ final class TLSTransport: Transport {
 
     // MARK: Transport
 
-    func begin(into wire: inout [UInt8]) throws(TransportError) { try writing(into: &wire) { () throws(TransportError) in try shakeHands() } }
+    func begin(into wire: inout [UInt8]) throws(TransportError) { try writing(into: &wire) { () throws(TransportError) in try handshake() } }
 
     func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> OpenedBytes
@@ -43,7 +43,7 @@ final class TLSTransport: Transport {
         input = bytes
         defer { input = UnsafeRawBufferPointer(start: nil, count: 0) }
         return try writing(into: &wire) { () throws(TransportError) in
-            if !isReady { try shakeHands() }
+            if !isReady { try handshake() }
             return isReady ? try read(into: room) : OpenedBytes(count: 0, isLast: false)
         }
     }
@@ -51,7 +51,7 @@ final class TLSTransport: Transport {
     private func read(into room: UnsafeMutableRawBufferPointer) throws(TransportError) -> OpenedBytes {
         var count = 0
         while count < room.count {
-            Self.forgetErrors()
+            Self.clearErrors()
             let new = SSL_read(ssl, room.baseAddress.map { $0 + count }, Int32(room.count - count))
             guard new <= 0 else {
                 count += Int(new)
@@ -61,22 +61,23 @@ final class TLSTransport: Transport {
             switch SSL_get_error(ssl, new) {
             case SSL_ERROR_WANT_READ: return OpenedBytes(count: count, isLast: false)
             case SSL_ERROR_ZERO_RETURN: return OpenedBytes(count: count, isLast: true)
-            default: throw .openSSL("the connection's encryption was broken into")
+            default: throw .openSSL("cannot decrypt the received TLS data")
             }
         }
         return OpenedBytes(count: count, isLast: false)
     }
 
-    /// Those of the thread, which would be taken for the next call's. To look is much cheaper than to clear.
-    private static func forgetErrors() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
+    /// Clears this thread's OpenSSL error queue, so that stale errors are not blamed on the next call. Peeking is much cheaper than
+    /// clearing.
+    private static func clearErrors() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
 
     func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
         try writing(into: &wire) { () throws(TransportError) in
-            Self.forgetErrors()
+            Self.clearErrors()
             var done = 0
             while done < bytes.count {
                 let new = bytes.withUnsafeBytes { SSL_write(ssl, $0.baseAddress.map { $0 + done }, Int32(clamping: bytes.count - done)) }
-                guard new > 0 else { throw .openSSL("nothing can be encrypted any more") }
+                guard new > 0 else { throw .openSSL("cannot encrypt data for this connection") }
                 done += Int(new)
             }
         }
@@ -88,20 +89,20 @@ final class TLSTransport: Transport {
         ERR_clear_error()
     }
 
-    /// What OpenSSL sends meanwhile goes there.
+    /// Appends OpenSSL's output during `body` to `wire`.
     private func writing<Value, Problem: Error>(into wire: inout [UInt8], _ body: () throws(Problem) -> Value) throws(Problem) -> Value {
         swap(&output, &wire)
         defer { swap(&output, &wire) }
         return try body()
     }
 
-    private func shakeHands() throws(TransportError) {
+    private func handshake() throws(TransportError) {
         ERR_clear_error()
         let result = SSL_do_handshake(ssl)
         guard result == 1 else {
             guard SSL_get_error(ssl, result) != SSL_ERROR_WANT_READ else { return }
-            let error = TransportError.openSSL("TLS could not be agreed on")
-            // So it calls what is no TLS at all.
+            let error = TransportError.openSSL("the TLS handshake failed")
+            // OpenSSL reports "wrong version number" if the peer does not use TLS at all.
             throw context.isServer || !error.description.hasSuffix("wrong version number") ? error : .speaksNone
         }
         isNode = isNode && SSL_session_reused(ssl) == 1
@@ -120,10 +121,10 @@ final class TLSTransport: Transport {
         return certificate.commonName
     }
 
-    /// By what the other side's certificate was found good last.
+    /// The digest of the trust settings that last verified the peer's certificate.
     private lazy var trusted = context.trusted
 
-    /// Whether the other side's certificate would be taken by that context, too.
+    /// Whether the context `new` would also accept the peer's certificate.
     func isTrusted(by new: TLSContext) -> Bool {
         guard new.trusted != trusted else { return true }
         defer { ERR_clear_error() }
@@ -142,7 +143,7 @@ final class TLSTransport: Transport {
         return Certificate(own).fingerprint
     }
 
-    // MARK: Keys
+    // MARK: Pre-shared keys
 
     private static func transport(of ssl: OpaquePointer?) -> TLSTransport? {
         SSL_get_ex_data(ssl, 0).map { Unmanaged<TLSTransport>.fromOpaque($0).takeUnretainedValue() }
@@ -151,7 +152,7 @@ final class TLSTransport: Transport {
     /// TLS_AES_128_GCM_SHA256
     private static let cipher: [UInt8] = [0x13, 0x01]
 
-    /// As if it came from an earlier connection.
+    /// Wraps the key in a session, as if it were resumed from an earlier connection.
     private static func session(_ ssl: OpaquePointer?, _ key: ClusterKey) -> OpaquePointer? {
         guard let session = SSL_SESSION_new(), let cipher = SSL_CIPHER_find(ssl, cipher) else { return nil }
         guard SSL_SESSION_set1_master_key(session, key.key, key.key.count) == 1, SSL_SESSION_set_cipher(session, cipher) == 1,
@@ -180,7 +181,7 @@ final class TLSTransport: Transport {
     static let findKey: SSL_psk_find_session_cb_func = { ssl, identity, count, session in
         session?.pointee = nil
         guard let this = transport(of: ssl) else { return 0 }
-        // Asked for each key that is offered until one fits: what was found for one that was passed over counts for nothing.
+        // OpenSSL calls this for each offered key until one is usable, so discard the result for an earlier, skipped key.
         (this.isNode, this.key) = (false, nil)
         let wanted = UnsafeBufferPointer(start: identity, count: count)
         guard let key = this.context.keys.first(where: { $0.identity.elementsEqual(wanted) }) else { return 1 }
@@ -190,7 +191,7 @@ final class TLSTransport: Transport {
         return 1
     }
 
-    // MARK: Bytes
+    // MARK: BIO callbacks
 
     private nonisolated(unsafe) static let method: OpaquePointer? = {
         let method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "ddbnode")
@@ -202,7 +203,7 @@ final class TLSTransport: Transport {
         }
         BIO_meth_set_read(method) { bio, room, count in
             guard let this = BIO_get_data(bio), let room else { return -1 }
-            let taken = Unmanaged<TLSTransport>.fromOpaque(this).takeUnretainedValue().take(room, Int(count))
+            let taken = Unmanaged<TLSTransport>.fromOpaque(this).takeUnretainedValue().consumeInput(room, Int(count))
             ddb_set_lacks_input(bio, taken == 0 ? 1 : 0)
             return taken == 0 ? -1 : Int32(taken)
         }
@@ -210,7 +211,7 @@ final class TLSTransport: Transport {
         return method
     }()
 
-    private func take(_ room: UnsafeMutablePointer<CChar>, _ count: Int) -> Int {
+    private func consumeInput(_ room: UnsafeMutablePointer<CChar>, _ count: Int) -> Int {
         let taken = min(count, input.count)
         guard taken > 0, let start = input.baseAddress else { return 0 }
         memcpy(room, start, taken)
