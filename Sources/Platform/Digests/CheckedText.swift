@@ -1,14 +1,14 @@
-/// A small text file that tells of itself whether it is whole: before the text stands a line with its length and CRC-32.
+/// A small text file with a header line that holds the text's length and CRC-32, so that corruption is detected.
 ///
 ///     checked 57 1a2b3c4d
 ///     uuid=…
 ///
-/// A file of an earlier version has no such line. What is left of one whose line was damaged can't pass for that, as long as the file's own form has no
-/// line of that look.
+/// Files from earlier versions have no header. A file with a corrupt header cannot be mistaken for one of those, provided that the file's
+/// own format allows no similar line.
 package enum CheckedText {
     private static let word = "checked "
 
-    /// Why a text can't be believed.
+    /// The reason that a text failed verification.
     package enum Damage: Error, Equatable, CustomStringConvertible {
         case badLine
         case length(Int, expected: Int)
@@ -16,14 +16,14 @@ package enum CheckedText {
 
         package var description: String {
             switch self {
-            case .badLine: "its first line, which tells length and checksum, is damaged"
-            case .length(let bytes, let expected): "it should have \(expected) bytes behind its first line, and has \(bytes)"
+            case .badLine: "its first line, which holds the length and checksum, is damaged"
+            case .length(let bytes, let expected): "it should have \(expected) bytes after its first line, but has \(bytes)"
             case .checksum: "its bytes don't match its checksum"
             }
         }
     }
 
-    /// The text with its line.
+    /// Returns the text with its header line.
     package static func checked(_ text: String) -> String { "\(word)\(text.utf8.count) \(checksum(text))\n\(text)" }
 
     /// CRC-32 as eight hexadecimal digits.
@@ -33,17 +33,17 @@ package enum CheckedText {
         return Digests.hex((0..<4).reversed().map { UInt8(truncatingIfNeeded: sum >> ($0 * 8)) })
     }
 
-    /// The text without its line; nil: it has none, so it is an earlier version's, or nothing of the kind.
+    /// Verifies the text and returns it without the header. Returns nil if there is no header, as in a file from an earlier version.
     package static func text(of bytes: [UInt8]) throws(Damage) -> String? {
         guard bytes.starts(with: word.utf8) else { return nil }
         guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else { throw .badLine }
-        let words = String(decoding: bytes[..<end], as: UTF8.self).split(separator: " ", omittingEmptySubsequences: false)
-        guard words.count == 3, let count = Int(words[1]), "\(count)" == words[1], words[2].utf8.count == 8 else { throw .badLine }
+        let fields = String(decoding: bytes[..<end], as: UTF8.self).split(separator: " ", omittingEmptySubsequences: false)
+        guard fields.count == 3, let count = Int(fields[1]), "\(count)" == fields[1], fields[2].utf8.count == 8 else { throw .badLine }
         let rest = bytes[(end + 1)...]
         guard rest.count == count else { throw .length(rest.count, expected: count) }
         let text = String(decoding: rest, as: UTF8.self)
-        // As text, for a byte that is no UTF-8 changes it.
-        guard checksum(text) == words[2] else { throw .checksum }
+        // The checksum covers the decoded text, so invalid UTF-8, which decoding replaces, also fails.
+        guard checksum(text) == fields[2] else { throw .checksum }
         return text
     }
 }

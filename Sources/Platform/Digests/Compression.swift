@@ -1,11 +1,11 @@
 import CZlib
 
-/// zlib's compression of whole byte strings.
+/// Compresses and decompresses whole byte arrays with zlib.
 package enum Compression {
-    /// zlib can't make more of one byte than this, so a claim beyond it is a lie.
+    /// zlib's maximum compression ratio. A larger claimed size is invalid.
     private static let ratioMax = 1032
 
-    /// Compressed at zlib's fastest level; nil when that would save nothing.
+    /// Compresses at zlib's fastest level. Returns nil if that would save nothing.
     package static func deflated(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {
         guard bytes.count > 64 else { return nil }
         var count = UInt(bytes.count - 1)
@@ -18,7 +18,7 @@ package enum Compression {
         return failed ? nil : out
     }
 
-    /// The bytes that were compressed, which must be `count`; nil when they are not, or the input is damaged.
+    /// Decompresses `bytes`. Returns nil if the input is corrupt or the result is not exactly `count` bytes.
     package static func inflated(_ bytes: [UInt8], count: Int) -> [UInt8]? {
         guard count > 0, count <= bytes.count * ratioMax else { return nil }
         var got = UInt(count)

@@ -3,19 +3,19 @@ import CZlib
 
 /// Checksums, keyed digests and randomness, all from OpenSSL and zlib.
 package enum Digests {
-    /// The system's random source failed; nothing secret can be made.
+    /// The system's random source failed, so no secret can be generated.
     package struct NoRandomness: Error, CustomStringConvertible {
         package var description: String { "OpenSSL has no random numbers: the system's random source is not readable" }
     }
 
-    /// `count` unpredictable bytes.
+    /// Returns `count` cryptographically secure random bytes.
     package static func random(_ count: Int) throws(NoRandomness) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
         guard RAND_bytes(&bytes, Int32(count)) == 1 else { throw NoRandomness() }
         return bytes
     }
 
-    /// `count` unpredictable bytes as twice as many hexadecimal digits.
+    /// Returns `count` random bytes in hexadecimal, two digits each.
     package static func randomHex(_ count: Int) throws(NoRandomness) -> String { hex(try random(count)) }
 
     package static func hex(_ bytes: [UInt8]) -> String {
@@ -38,7 +38,7 @@ package enum Digests {
         return digest
     }
 
-    /// Of Base64, with or without `=` at its end; nil where it is none.
+    /// Decodes Base64, with or without padding. Returns nil for invalid input.
     package static func decodedBase64(_ text: some StringProtocol) -> [UInt8]? {
         let digits = text.utf8.filter { $0 != UInt8(ascii: "=") }
         let filling = (4 - digits.count % 4) % 4
@@ -47,19 +47,19 @@ package enum Digests {
         return count >= 0 ? Array(bytes.prefix(Int(count) - filling)) : nil
     }
 
-    /// SHA-1, 20 bytes: for `mysql_native_password` alone.
+    /// SHA-1, 20 bytes. Used only for `mysql_native_password`.
     package static func sha1(_ message: [UInt8]) -> [UInt8] {
         var digest = [UInt8](repeating: 0, count: 20)
         SHA1(message, message.count, &digest)
         return digest
     }
 
-    /// Compares without telling by its duration where the two differ.
+    /// Compares in constant time.
     package static func equal(_ a: [UInt8], _ b: [UInt8]) -> Bool {
         a.count == b.count && CRYPTO_memcmp(a, b, a.count) == 0
     }
 
-    /// Continues zlib's CRC-32 over more bytes; begin with 0.
+    /// Updates a CRC-32 with more bytes. The initial value is 0.
     package static func crc32(_ checksum: UInt32, _ bytes: UnsafeRawBufferPointer) -> UInt32 {
         var value = UInt(checksum)
         var rest = bytes
@@ -71,7 +71,7 @@ package enum Digests {
         return UInt32(truncatingIfNeeded: value)
     }
 
-    /// The check a MariaDB server makes of `mysql_native_password`: `response` must be SHA1(p) xor SHA1(salt + SHA1(SHA1(p))).
+    /// Verifies a `mysql_native_password` response as MariaDB does: it must equal SHA1(p) xor SHA1(salt + SHA1(SHA1(p))).
     package static func verifiesNativePassword(_ password: [UInt8], salt: [UInt8], response: [UInt8]) -> Bool {
         guard response.count == 20 else { return password.isEmpty && response.isEmpty }
         let once = sha1(password)
