@@ -1,15 +1,16 @@
 import Glibc
 
-/// Reads and writes on descriptors of files: on after a signal and after a part, until all is done or the system says why not.
+/// File reads and writes that retry after EINTR and partial transfers until they complete or fail.
 package enum FileIO {
     private static let chunkBytes = 64 << 10
 
-    /// Fewer bytes than `count` where the file ends.
+    /// Returns fewer than `count` bytes only at the end of the file.
     package static func read(_ descriptor: Int32, from offset: Int, count: Int) throws(SystemError) -> [UInt8] {
         try fill(count) { pread(descriptor, $0, $1, off_t(offset + $2)) }
     }
 
-    /// `next` is given where to, how much at most, and how much came before; gives how much came, 0 at the end.
+    /// Reads up to `count` bytes with `next`, which receives the destination, its capacity and the bytes read so far, and returns as `read`
+    /// does.
     package static func fill(_ count: Int, _ next: (UnsafeMutableRawPointer?, Int, Int) -> Int) throws(SystemError) -> [UInt8] {
         var failure: SystemError?
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { bytes, done in
@@ -25,7 +26,7 @@ package enum FileIO {
         return bytes
     }
 
-    /// To the file's end; more than `bytesMax` is an error (EFBIG), not cut.
+    /// Reads to the end of the file. Throws EFBIG instead of truncating if there are more than `bytesMax` bytes.
     package static func readAll(_ descriptor: Int32, bytesMax: Int) throws(SystemError) -> [UInt8] {
         var bytes: [UInt8] = []
         while true {
@@ -36,7 +37,7 @@ package enum FileIO {
         }
     }
 
-    /// Nil where there is no such file.
+    /// Returns nil if the file does not exist.
     package static func readAll(_ path: String, bytesMax: Int) throws(SystemError) -> [UInt8]? {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else {
@@ -47,7 +48,7 @@ package enum FileIO {
         do throws(SystemError) { return try readAll(descriptor, bytesMax: bytesMax) } catch { throw SystemError("read \(path)", error.code) }
     }
 
-    /// `offset`: nil: where the descriptor is.
+    /// Writes at `offset`, or at the descriptor's current offset if that is nil.
     package static func write(_ bytes: [UInt8], to descriptor: Int32, at offset: Int? = nil) throws(SystemError) {
         var done = 0
         while done < bytes.count {
@@ -61,14 +62,14 @@ package enum FileIO {
         }
     }
 
-    /// What was made, removed or renamed in a directory is on the disk.
+    /// Calls fsync on a directory, which makes file creations, removals and renames in it durable.
     package static func syncDirectory(_ path: String) throws(SystemError) {
         let handle = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer { if handle >= 0 { close(handle) } }
         guard handle >= 0, fsync(handle) == 0 else { throw SystemError("fsync") }
     }
 
-    /// The names in a directory, but for `.` and `..`.
+    /// Returns the names in a directory except `.` and `..`.
     package static func names(in directory: String) throws(SystemError) -> [String] {
         guard let handle = opendir(directory) else { throw SystemError("opendir") }
         defer { closedir(handle) }

@@ -1,6 +1,6 @@
 import Glibc
 
-/// A system call that failed: which, and why in the system's own words.
+/// A failed system call and its errno.
 package struct SystemError: Error, Hashable, Sendable, CustomStringConvertible {
     package let call: String
     package let code: Int32

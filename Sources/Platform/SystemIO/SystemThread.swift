@@ -1,14 +1,14 @@
 import Glibc
 
-/// A system thread that lives exactly as long as its body runs. For what the kernel binds to one thread, as a child or a way of
-/// scheduling: the threads of Dispatch come and go.
+/// A thread that lives exactly as long as its body runs. Use it for state that the kernel binds to a thread, such as a child process or a
+/// scheduling policy, because Dispatch creates and ends its threads at will.
 package enum SystemThread {
     private final class Body {
         let run: @Sendable () -> Void
         init(_ run: @escaping @Sendable () -> Void) { self.run = run }
     }
 
-    /// Returns nil, or the error's number when there is no thread to be had.
+    /// Starts the thread. Returns nil on success, or the error number if the thread cannot be created.
     package static func run(_ body: @escaping @Sendable () -> Void) -> Int32? {
         let box = Unmanaged.passRetained(Body(body))
         var thread = pthread_t()
