@@ -28,13 +28,13 @@ int ddb_accept(int listener) {
     return accept4(listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 }
 
-// A socket's address holds 107 bytes; by its descriptor every directory has a short name.
+// A socket address holds only 107 bytes, so the directory is named by its short /proc/self/fd path.
 static int at_socket_in(const char *directory, const char *name, int type, int (*use)(int, const struct sockaddr_un *))
 {
     struct sockaddr_un address = {.sun_family = AF_UNIX};
-    int folder = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (folder < 0) return -1;
-    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", folder, name);
+    int directory_descriptor = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (directory_descriptor < 0) return -1;
+    snprintf(address.sun_path, sizeof address.sun_path, "/proc/self/fd/%d/%s", directory_descriptor, name);
     int made = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | type, 0);
     if (made >= 0 && use(made, &address) != 0) {
         int error = errno;
@@ -43,7 +43,7 @@ static int at_socket_in(const char *directory, const char *name, int type, int (
         made = -1;
     }
     int error = errno;
-    close(folder);
+    close(directory_descriptor);
     errno = error;
     return made;
 }
@@ -51,7 +51,7 @@ static int at_socket_in(const char *directory, const char *name, int type, int (
 static int listen_at(int made, const struct sockaddr_un *address)
 {
     unlink(address->sun_path);
-    // Nobody can connect before it listens, and then its mode is set.
+    // No client can connect before listen(), and the mode is set by then.
     return bind(made, (const struct sockaddr *)address, sizeof *address) != 0 || chmod(address->sun_path, 0600) != 0 || listen(made, 64) != 0;
 }
 
@@ -78,7 +78,7 @@ int64_t ddb_raise_descriptor_limit(void) {
     return (int64_t)limit.rlim_cur;
 }
 
-// Between fork and exec: async-signal-safe calls only.
+// Runs between fork and exec, so only async-signal-safe calls are allowed.
 static void become(
     const char *path, char *const arguments[], char **environment, const char *directory, const int streams[3], pid_t parent, int report) {
     if (prctl(PR_SET_PDEATHSIG, SIGKILL) != 0) goto fail;
@@ -87,7 +87,7 @@ static void become(
     if (directory && chdir(directory) != 0) goto fail;
     int null = open("/dev/null", O_RDONLY);
     if (null < 0) goto fail;
-    // Away from the numbers that are about to be taken.
+    // Move the descriptors out of the range 0 to 3, which is about to be overwritten.
     int kept[4] = {streams[0] < 0 ? null : streams[0], streams[1], streams[2], report};
     for (int index = 0; index < 4; index++) {
         if ((kept[index] = fcntl(kept[index], F_DUPFD_CLOEXEC, 10)) < 0) goto fail;
@@ -115,7 +115,7 @@ fail:;
     _exit(127);
 }
 
-// A database looks up who its clients are, and has them wait for that: where no name server answers, a second each.
+// Clients wait while the database resolves their host names. Limit the wait to one second per unresponsive name server.
 static char **impatient_environment(void) {
     size_t count = 0;
     while (environ[count]) count++;
@@ -203,7 +203,7 @@ ssize_t ddb_read_cached(int descriptor, void *bytes, size_t count, off_t offset)
     struct iovec part = {.iov_base = bytes, .iov_len = count};
     ssize_t got = preadv2(descriptor, &part, 1, offset, RWF_NOWAIT);
     if (got >= 0 || errno != EOPNOTSUPP) return got;
-    // All of a tmpfs is in memory, which is why it does not know the flag.
+    // tmpfs does not support RWF_NOWAIT, but all its data is in memory.
     struct statfs system;
     if (fstatfs(descriptor, &system) == 0 && system.f_type == TMPFS_MAGIC) return pread(descriptor, bytes, count, offset);
     errno = EOPNOTSUPP;

@@ -1,23 +1,23 @@
 #pragma once
-// Only what every module agrees on: a header of the system included here with other macros than Swift's own Glibc module uses would
-// clash with it.
+// Include only headers that do not depend on feature macros. A system header included with different macros than Swift's Glibc module
+// uses would conflict with that module.
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/epoll.h>
 #include <sys/types.h>
 
-// epoll's data is a union and accept4 is hidden from Swift.
+// Wrappers for epoll_ctl, whose data is a union, and accept4, which Swift cannot see.
 int ddb_epoll_set(int epoll, int operation, int descriptor, uint32_t events, uint64_t token);
 int ddb_accept(int listener);
 
-// Sockets in a directory, whatever the length of its path: one that listens (non-blocking), which the directory's user and root alone can connect to, and
-// one that is connected. -1 with errno.
+// Listen on or connect to a Unix socket in a directory whose path may have any length. The listener is non-blocking, and only its owner
+// and root can connect to it. Both return the descriptor, or -1 with errno.
 int ddb_listen_in(const char *directory, const char *name);
 int ddb_connect_in(const char *directory, const char *name);
 
-// Raises the soft limit of open descriptors to the hard one; returns the limit now in force, or -1 with errno.
+// Raises the soft limit on open descriptors to the hard limit. Returns the new limit, or -1 with errno.
 int64_t ddb_raise_descriptor_limit(void);
-// The limit in force, or -1 with errno.
+// Returns the current soft limit, or -1 with errno.
 int64_t ddb_descriptor_limit(void);
 
 // Starts a program that the kernel kills (SIGKILL) when the calling *thread* ends, so the caller must be a thread that lives as
@@ -25,32 +25,32 @@ int64_t ddb_descriptor_limit(void);
 // closed, it runs in a session of its own (a terminal's Ctrl-C does not reach it) with all signals unblocked.
 // Returns the process id, or -1 with errno (also of a failed exec).
 pid_t ddb_spawn_bound(const char *path, char *const arguments[], const char *directory, int log_descriptor);
-// The same with standard input and output of the caller's choice; -1 leaves them as above. The caller closes its own.
+// Like ddb_spawn_bound, but redirects standard input and output unless they are -1. The caller must close its own descriptors.
 pid_t ddb_spawn_piped(const char *path, char *const arguments[], const char *directory, int input, int output, int log_descriptor);
-// A pipe that no child inherits, with room for `bytes` where the system grants it: the reading and the writing end. -1 with errno.
+// Creates a close-on-exec pipe (read end, write end) with a capacity of `bytes` if the kernel allows it. Returns -1 with errno on failure.
 int ddb_pipe(int ends[2], int bytes);
 
-// A counter to poll for (eventfd, non-blocking): readable from the first 8-byte write on. -1 with errno.
+// Creates a non-blocking eventfd, which becomes readable after the first 8-byte write. Returns -1 with errno on failure.
 int ddb_event(void);
 
-/* How many cores this process may run on. */
+// Returns the number of cores that this process may run on.
 int ddb_core_count(void);
 
-// Names the calling thread, and asks the scheduler that it push no other aside when it wakes and, from Linux 6.12 on, be pushed aside by others that do.
-// Its share of the cores stays. A hint: where it is refused, the thread runs as any other. Source: sched(7), sched_setattr(2).
+// Names the calling thread and asks the scheduler not to let it preempt others when it wakes and, from Linux 6.12, to let others preempt it.
+// Its CPU share is unchanged. If the kernel refuses, the thread is scheduled normally. Source: sched(7), sched_setattr(2).
 void ddb_give_way(const char *name);
 
-// A descriptor (pidfd) that becomes readable when the process ends, whoever its parent is, and never means another process that was
-// given the same number later. -1 with errno.
+// Opens a pidfd, which becomes readable when the process exits, even if it is not our child, and is immune to PID reuse.
+// Returns -1 with errno on failure.
 int ddb_process_descriptor(pid_t process);
-// Whether this child ended and waits to be collected.
+// Whether the child has exited and is waiting to be reaped.
 int ddb_has_ended(pid_t child);
 int ddb_signal_process(int process_descriptor, int signal_number);
 
-// Reads what is in memory already: -1 with EAGAIN, or fewer bytes, where the disk would have to be waited for.
+// Reads only from the page cache. Returns fewer bytes, or -1 with EAGAIN, if the read would block on the disk.
 ssize_t ddb_read_cached(int descriptor, void *bytes, size_t count, off_t offset);
 
-// Everything written to the descriptor's file system is on disk when this returns 0.
+// Calls syncfs. When it returns 0, all writes to the descriptor's file system are durable.
 int ddb_sync_filesystem(int descriptor);
-// Has the system begin to write a file to the disk, without a promise: a later sync has less to wait for. -1 with errno.
+// Starts writeback of a file, which shortens a later sync but guarantees no durability. Returns -1 with errno on failure.
 int ddb_begin_sync(int descriptor);
