@@ -1,12 +1,12 @@
-/// What an ALTER TABLE changes, as far as it matters to whether other nodes come to the same.
+/// The changes in an ALTER TABLE that decide whether it gives the same result on every node.
 struct AlterTable {
     private(set) var engines: [String] = []
-    /// A new column's default is another each time.
+    /// Whether a new column has a nondeterministic default.
     private(set) var addsChance = false
     private(set) var generatesByChance = false
-    /// Rows that are there get numbers.
+    /// Whether existing rows are assigned AUTO_INCREMENT values.
     private(set) var numbers = false
-    /// Those of a column that is there.
+    /// The name of the existing column that becomes AUTO_INCREMENT, if any.
     private(set) var numbered: [UInt8]?
     private(set) var movesFiles = false
     private(set) var addsUniqueKey = false

@@ -1,4 +1,4 @@
-/// Letters, digits, `_`, `$`, and all that is not ASCII: what an unquoted name is made of, but for a character set's own blank.
+/// Whether an unquoted identifier can contain the byte: a letter, digit, `_`, `$` or non-ASCII byte. Ignores charset-specific whitespace.
 @inline(__always)
 func isWordByte(_ byte: UInt8) -> Bool {
     (byte | 0x20) &- 0x61 < 26 || byte &- 0x30 < 10 || byte == 0x5F || byte == 0x24 || byte >= 0x80
@@ -18,7 +18,7 @@ func isBlank(_ byte: UInt8) -> Bool { byte == 0x20 || byte &- 0x09 < 5 }
 func isBlankOrControl(_ byte: UInt8) -> Bool { byte <= 0x20 || byte == 0x7F }
 
 extension Lexer {
-    /// Moves over the character at the position, which is at a byte above 127, in an unquoted name.
+    /// Skips the non-ASCII character at the current position of an unquoted identifier.
     mutating func readForeign() throws(Unsorted.Reason) {
         switch mode.charset {
         case .utf8: if !canStandInName(try readScalar()) { throw .strayCharacter }
@@ -28,10 +28,10 @@ extension Lexer {
         }
     }
 
-    /// Whether the byte at the position hides the one behind it.
+    /// Whether the current byte and the next form one two-byte character.
     var isPairHere: Bool { mode.charset.isPair(peek() ?? 0, peek(1) ?? 0) }
 
-    /// Reads one UTF-8 sequence at the position, which is at a byte above 127.
+    /// Reads the UTF-8 sequence at the current position, which must hold a byte above 127.
     mutating func readScalar() throws(Unsorted.Reason) -> UInt32 {
         let first = peek() ?? 0
         let length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2
@@ -49,8 +49,8 @@ extension Lexer {
     }
 }
 
-/// False for what looks like a blank, a sign or an ASCII letter to a reader (C1 controls, Unicode's blanks and punctuation, the full-width forms)
-/// and for what MariaDB has no unquoted names of (beyond the Basic Multilingual Plane).
+/// Returns false for characters that look like whitespace, punctuation or ASCII letters (C1 controls, Unicode spaces and punctuation,
+/// full-width forms), and for those beyond the Basic Multilingual Plane, which MariaDB rejects in unquoted identifiers.
 func canStandInName(_ scalar: UInt32) -> Bool {
     switch scalar {
     case 0x80...0xA0, 0xAD, 0x1680, 0x180E, 0x2000...0x206F, 0x2E00...0x2E7F, 0x3000...0x3004, 0x3008...0x3020: false
@@ -60,9 +60,9 @@ func canStandInName(_ scalar: UInt32) -> Bool {
 }
 
 extension UnsafeRawBufferPointer {
-    /// Where, at `start` or behind it, the first of these bytes is, or with `foreign` one above 127; the end where none is. Passes eight bytes at a time.
-    ///
-    /// Source: https://graphics.stanford.edu/~seander/bithacks.html#ZeroInWord
+    /// Returns the offset of the first of the three bytes (or, with `foreign`, of any byte above 127) from `start` on, or `count` if there
+    /// is none.
+    /// Scans eight bytes at a time. Source: https://graphics.stanford.edu/~seander/bithacks.html#ZeroInWord
     @inline(__always)
     func offset(from start: Int, of one: UInt8, _ two: UInt8, _ three: UInt8, foreign: Bool = false) -> Int {
         let (ones, tops) = (UInt64(0x0101_0101_0101_0101), UInt64(0x8080_8080_8080_8080))

@@ -1,65 +1,65 @@
-/// What a text would do, by its grammar alone.
+/// The effects of a SQL text, as determined from its syntax alone.
 package struct Classification: Sendable, Equatable {
-    /// Of everything found in the text: statements in statements, bodies, dynamic SQL, functions with effects.
+    /// The classes of everything in the text, including nested statements, routine bodies, dynamic SQL and functions with side effects.
     package var classes: StatementClasses = []
     package var facts: SessionFacts = []
-    /// The last one, where a text has several.
+    /// The last transaction control statement in the text.
     package var transaction: TransactionVerb?
-    /// The database that USE names, without quotes; the last one, where a text has several.
+    /// The unquoted database name of the last USE in the text.
     package var database: [UInt8]?
-    /// What the text prepares and deallocates, in order.
+    /// The PREPARE and DEALLOCATE statements in the text, in order.
     package var preparations: [Prepared] = []
-    /// Statements at the top level, between semicolons.
+    /// The number of top-level statements.
     package var statementCount = 0
 
-    /// Where the text is one statement that administers and nothing else: no statement within it, no query, no call of a function. Only such a text may
-    /// run with more rights than clients' statements have.
+    /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run
+    /// with more privileges than client statements have.
     package internal(set) var office: Office?
 
-    /// Of a DROP TABLE: the tables' names, to the text's end.
+    /// For a DROP TABLE, the byte range from the first table name to the end of the text.
     var dropped: Range<Int>?
 
-    /// Where the text is a DROP TABLE and nothing else, which may mean temporary tables.
+    /// The byte range of the table names if the text is a single DROP TABLE, which may refer to temporary tables.
     package var droppedTables: Range<Int>? { statementCount == 1 && classes == StatementClasses(.drop) ? dropped : nil }
 
-    /// What stands behind KILL, HARD and SOFT, where it is a number, with QUERY or CONNECTION before it; empty where it is something else.
+    /// The byte range of `[QUERY | CONNECTION] number` after KILL [HARD | SOFT]. The range is empty if the target is not a number.
     var killed: Range<Int>?
 
     package var isKill: Bool { killed != nil }
 
-    /// Where the text is a KILL and nothing else: the number that it ends, empty where it names another thing. It means connections of the node that it is
-    /// said to.
+    /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number refers to a connection of
+    /// the node that received the statement.
     package var killTarget: Range<Int>? { office == .connections && statementCount == 1 ? killed : nil }
 
-    /// It may run on any connection.
+    /// Whether the text is an administrative statement that can run on any connection.
     package var administersOnly: Bool { (office == .server || office == .connections) && !facts.contains(.locksTables) }
 
-    /// LOAD DATA LOCAL, and no other way to a file: it reads one that whoever sent it hands over.
+    /// Whether the only file access is a LOAD DATA LOCAL, which reads a file that the client sends.
     var loadsClientFile = false
 
-    /// What a bare statement administers.
+    /// The scope of a standalone administrative statement.
     package enum Office: Sendable, Hashable {
-        /// The server; `BACKUP` and `FLUSH TABLES … WITH READ LOCK` among others.
+        /// The server, including `BACKUP` and `FLUSH TABLES … WITH READ LOCK`.
         case server
-        /// A connection of another client: the right to its own account's is enough.
+        /// Another client's connection. The privilege to kill connections of one's own account is sufficient.
         case connections
         case accounts
     }
 
-    /// Dynamic SQL whose text is not written out; nil in a body, and where there are several statements.
+    /// The location of dynamic SQL whose text is not a literal. Always nil inside a body and in a multi-statement text.
     package internal(set) var dynamicText: DynamicText?
 
     package struct DynamicText: Sendable, Hashable {
-        /// Where the statement begins, behind a SET STATEMENT's FOR.
+        /// The offset of the statement, after the FOR of any SET STATEMENT.
         package let start: Int
-        /// Where the expression stands that gives the text.
+        /// The byte range of the expression that yields the SQL text.
         package let expression: Range<Int>
     }
 
-    /// Where names stand that are set as `@@name`: of these the server tells nobody, but of `@@SESSION.name`, which means the same.
+    /// The offsets of variable names assigned as `@@name`. Session tracking omits these, but reports the equivalent `@@SESSION.name`.
     var untold: [Int] = []
 
-    /// The text with those written out, for a server that is to tell of them; nil where it has none.
+    /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil if there are none.
     package func tellingOfAll(_ sql: [UInt8]) -> [UInt8]? {
         guard !untold.isEmpty else { return nil }
         var sql = sql
@@ -70,35 +70,34 @@ package struct Classification: Sendable, Equatable {
     /// The references to variables such as `@@socket`, outside of dynamic SQL.
     var endpointReferences: [EndpointVariables.Reference] = []
 
-    /// A SET of what holds for the next statement or transaction alone: TRANSACTION without SESSION, `insert_id`.
+    /// Whether the text sets something for the next statement or transaction only: SET TRANSACTION without SESSION, or `insert_id`.
     package internal(set) var setsOnce = false
 
-    /// The names of user variables that it reads; not more than `userVariablesMax`.
+    /// The names of the user variables that the text reads, at most `userVariablesMax`.
     package internal(set) var userVariables: [[UInt8]] = []
     static let userVariablesMax = 100
 
-    /// Of what runs again on the other nodes.
+    /// The determinism analysis of the statements that other nodes re-execute.
     package internal(set) var repetition = Repetition()
 
-    /// The text's tokens as a number, all literals alike: texts that differ in their values only have the same shape.
+    /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same shape.
     package internal(set) var shape: UInt64 = 0xcbf2_9ce4_8422_2325
 
     package init() {}
 
-    /// One read that leaves nothing in its session and needs nothing of it.
+    /// Whether the text is a single read that neither changes nor depends on session state.
     package var isPlainRead: Bool { classes == StatementClasses(.read) && facts.isEmpty && statementCount == 1 && transaction == nil }
 
-    /// The one class that names the whole.
+    /// The highest-ranked class in the text.
     package var statementClass: StatementClass { classes.highest }
 
-    /// The last preparation.
     package var prepared: Prepared? { preparations.last }
 
-    /// A name that PREPARE gives a statement, or that DEALLOCATE takes back.
+    /// A statement name that PREPARE defines or DEALLOCATE releases.
     package struct Prepared: Sendable, Equatable {
-        /// Without quotes.
+        /// The name without quotes.
         package let name: [UInt8]
-        // An array as a box: a classification holds another one.
+        // The array provides the indirection that a recursive struct needs.
         private let boxed: [Classification]
 
         init(name: [UInt8], statement: Classification?) {
@@ -106,7 +105,7 @@ package struct Classification: Sendable, Equatable {
             boxed = statement.map { [$0] } ?? []
         }
 
-        /// What EXECUTE would do; nil where the name is deallocated.
+        /// The classification of the prepared statement, or nil for a DEALLOCATE.
         package var statement: Classification? { boxed.first }
     }
 }

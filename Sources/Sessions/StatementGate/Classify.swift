@@ -1,10 +1,10 @@
-/// Sorts a text: tokenizes it as MariaDB would and names everything it would do.
+/// Tokenizes a SQL text as MariaDB would and classifies all of its effects.
 ///
-/// Takes time linear in the text's length. Version comments are read both as executed and as skipped, and the results joined.
+/// Runs in linear time. Version comments are parsed both as executed and as skipped, and the results are merged.
 /// - Parameters:
-///   - sql: the text, one statement or several; any bytes.
+///   - sql: one or more statements, as arbitrary bytes.
 ///   - mode: the session's lexical mode.
-///   - prepared: what the session has prepared, for EXECUTE.
+///   - prepared: the session's prepared statements, used to classify EXECUTE.
 package func classify(
     _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements
 ) -> Result<Classification, Unsorted> {
@@ -15,16 +15,16 @@ package func classify(
     }
 }
 
-/// Texts in texts, each in a literal of the one around it.
+/// The maximum nesting depth of dynamic SQL literals.
 let dynamicDepthMax = 2
-/// Different versions in the version comments of one text; each costs a reading.
+/// The maximum number of distinct versions in a text's version comments. Each costs one more parsing pass.
 private let versionsMax = 8
 
-/// How one reading takes version comments.
+/// How one parsing pass treats version comments.
 struct VersionReading {
-    /// The server's version; nil executes every comment.
+    /// The assumed server version. If nil, every version comment is executed.
     let assumed: Int?
-    /// All that the request's comments name.
+    /// The versions in the request's comments that some server may skip.
     let named: [Int]
 }
 
@@ -39,7 +39,7 @@ private func classifyRequest(
             let read = try classifyText(sql, mode: mode, prepared: prepared, reading: reading, depth: 0)
             if let others = joined { joined = try join(others, read) } else { joined = read }
         } catch {
-            // A server that skips all there is does nothing.
+            // The text does nothing on a server that skips all of it.
             if error != .empty { throw error }
         }
     }
@@ -47,7 +47,7 @@ private func classifyRequest(
     return joined
 }
 
-/// A text that dynamic SQL holds: it runs on the server that the reading assumes.
+/// Classifies the text of dynamic SQL for the server version that the enclosing pass assumes.
 func classifyDynamic(
     _ text: [UInt8], mode: LexicalMode, prepared: PreparedStatements, reading: VersionReading, depth: Int
 ) throws(Unsorted.Reason) -> Classification {
@@ -89,7 +89,8 @@ private func join(_ one: Classification, _ other: Classification) throws(Unsorte
     return joined
 }
 
-/// The versions of the comments that some server may skip. Looks into strings too: that costs a reading more, and misses nothing.
+/// Returns the versions of the comments that some server may skip. It also searches strings, which may cost an extra pass but misses
+/// nothing.
 private func ambiguousVersions(in sql: UnsafeRawBufferPointer) throws(Unsorted.Reason) -> [Int] {
     var versions: [Int] = []
     var index = 0
@@ -105,7 +106,7 @@ private func ambiguousVersions(in sql: UnsafeRawBufferPointer) throws(Unsorted.R
     return versions
 }
 
-/// The text's beginning for a message: blanks run together, what can't be printed as `?`.
+/// Returns the start of the text for an error message, with whitespace collapsed and unprintable bytes replaced by `?`.
 private func firstWords(of sql: UnsafeRawBufferPointer) -> String {
     var words = ""
     var blank = false

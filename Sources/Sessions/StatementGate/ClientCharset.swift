@@ -1,23 +1,23 @@
-/// How a client's text falls into characters, as `@@character_set_client` has it: where a byte above 127 stands, and whether it hides the ASCII one behind it.
+/// The lexical family of `@@character_set_client`: where bytes above 127 can occur, and whether they can consume a following ASCII byte.
 ///
-/// A test holds each name to what a real server does with it.
+/// A test checks each character set against a real server.
 package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
     /// utf8mb4, utf8mb3
     case utf8 = 0
-    /// Bytes above 127 stand in names and strings alone, by themselves or with others above 127, or with letters.
+    /// Bytes above 127 occur only in identifiers and strings: alone, or followed by other such bytes or by letters.
     case plain = 1
-    /// Likewise, but 0xA0 is a blank.
+    /// Like `plain`, but 0xA0 is whitespace.
     case blankA0 = 2
-    /// Likewise, but 0xFF is a blank.
+    /// Like `plain`, but 0xFF is whitespace.
     case blankFF = 3
-    /// In these a character's second byte can be a backslash or a backquote.
+    /// In gbk, big5 and sjis the second byte of a character can be a backslash or a backtick.
     case gbk = 4
     case big5 = 5
     case sjis = 6
-    /// swe7, whose ASCII signs are letters, and what is not known.
+    /// An unknown character set, or swe7, which encodes letters as ASCII punctuation.
     case unreadable = 7
 
-    /// Nil for a name that is not known.
+    /// Returns nil for an unknown name.
     package init?(name: String) {
         guard let charset = Self.names[name.lowercased()] else { return nil }
         self = charset
@@ -37,7 +37,7 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
         return Dictionary(uniqueKeysWithValues: lists.flatMap { list in list.1.split(separator: " ").map { (String($0), list.0) } })
     }()
 
-    /// The byte above 127 that is a blank; a space where there is none.
+    /// The byte above 127 that counts as whitespace, or a space if there is none.
     package var blank: UInt8 {
         switch self {
         case .blankA0: 0xA0
@@ -46,10 +46,10 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
         }
     }
 
-    /// Whether a character's second byte can be a sign of ASCII.
+    /// Whether the second byte of a character can be ASCII punctuation.
     var hidesSigns: Bool { self == .gbk || self == .big5 || self == .sjis }
 
-    /// Whether the two bytes are one character of a set that hides signs.
+    /// Whether the two bytes form one character in gbk, big5 or sjis.
     package func isPair(_ first: UInt8, _ second: UInt8) -> Bool {
         switch self {
         case .gbk: 0x81...0xFE ~= first && (0x40...0x7E ~= second || 0x80...0xFE ~= second)

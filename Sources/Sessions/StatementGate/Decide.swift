@@ -1,10 +1,10 @@
 package import ClusterModel
 
-/// Applies the rules: the strictest verdict over all that was found in the text.
+/// Applies the rule table and returns the strictest verdict for anything in the text.
 /// - Parameters:
-///   - result: what `classify` made of the text.
-///   - session: what the session has otherwise than the server's begin with.
-///   - master: where the master is, as `host:port`, or `-`; for messages, and asked for by those alone: every statement comes by here.
+///   - result: the result of `classify`.
+///   - session: how the session's settings differ from the server's defaults.
+///   - master: the master's `host:port`, or `-`. It is evaluated only for error messages, because every statement passes through here.
 package func decide(
     _ result: Result<Classification, Unsorted>, role: Role, options: GateOptions, session: @autoclosure () -> SessionShape = SessionShape(),
     master: @autoclosure () -> String
@@ -14,7 +14,7 @@ package func decide(
         return .refuse(refusal(of: unsorted))
     case .success(let classification):
         if classification.statementCount > 1, !options.multiStatements {
-            let message = "a request may hold one statement, this one holds \(classification.statementCount); send them one by one"
+            let message = "a request may contain one statement, but this one has \(classification.statementCount); send them one by one"
             return .refuse(Refusal(code: .multipleStatements, message: message))
         }
         let verdict = decide(classification, role: role, options: options, master: master())
@@ -38,7 +38,7 @@ private func decide(_ classification: Classification, role: Role, options: GateO
     }
     if case .refuse = strictest {
     } else if isNodeOwned(classification, role, options) {
-        return .refuse(Refusal(code: .nodeOwned, message: words(for: .breaksReplication, role: role, master: master())))
+        return .refuse(Refusal(code: .nodeOwned, message: explanation(for: .breaksReplication, role: role, master: master())))
     }
     if role == .slave, classification.facts.contains(.locksForWriting), strictest == .inSession { return .forward }
     switch strictest {
@@ -46,7 +46,7 @@ private func decide(_ classification: Classification, role: Role, options: GateO
     case .inSession: return .inSession
     case .forward: return .forward
     case .refuse(let code):
-        let message = words(for: refused ?? .opaque, role: role, master: master())
+        let message = explanation(for: refused ?? .opaque, role: role, master: master())
         return .refuse(Refusal(code: code, message: message))
     }
 }
@@ -56,9 +56,9 @@ private let systemTableRefusal = Refusal(
     message: "the system tables of the mysql database cannot be dropped, altered or replaced; dump with --ignore-database=mysql, "
         + "and move accounts with CREATE USER and GRANT")
 
-/// What depends on more than the class: a slave's sessions stay read-only, and an account that all clients share stays as it is.
+/// Checks the rules that depend on more than the class: sessions on a slave stay read-only, and a shared account cannot be changed.
 private func isNodeOwned(_ classification: Classification, _ role: Role, _ options: GateOptions) -> Bool {
-    // Alone, it is set back here before anything else runs, and counts on the master.
+    // As a single statement, READ WRITE is reverted locally before anything else runs, and takes effect on the master.
     (role == .slave && classification.facts.contains(.opensForWriting) && classification.statementCount > 1)
         || (options.sharesAccount && classification.facts.contains(.changesOwnAccount))
 }
@@ -84,20 +84,21 @@ private func refusal(of unsorted: Unsorted) -> Refusal {
     return Refusal(code: .unknown, message: "the node can't tell what this statement does: \(unsorted.reason.words)\(place)")
 }
 
-private func words(for refused: StatementClass, role: Role, master: String) -> String {
+private func explanation(for refused: StatementClass, role: Role, master: String) -> String {
     let elsewhere = master == "-" ? "send it to the master once there is one (see .nodes)" : "send it to the master at \(master)"
     switch refused {
     case .drop: return "a slave may not run DROP; \(elsewhere)"
     case .databaseDefinition: return "a slave may not create, alter or drop databases; \(elsewhere)"
     case .accounts: return "a slave may not change accounts; \(elsewhere)"
     case .serverAdministration: return "a slave may not administer its server; \(elsewhere)"
-    case .opaque: return "a slave may not run dynamic SQL that it can't read beforehand; write the text out, or \(elsewhere)"
+    case .opaque: return "a slave may not run dynamic SQL whose text is not known in advance; use a literal, or \(elsewhere)"
     case .breaksReplication:
-        return "this would break the node's replication or take its server from it; the node looks after its server by itself, leave it out"
+        return "this would break replication or change server state that the node manages; remove the statement"
     case .serverFiles:
         switch role {
-        case .master: return "statements may not reach the server's files; send the data itself, or allow files in the master's configuration"
-        case .slave: return "a slave's statements may not reach the server's files; send the data itself to the master"
+        case .master:
+            return "statements may not access the server's files; send the data in the statement, or allow files in the master's configuration"
+        case .slave: return "statements on a slave may not access the server's files; send the data to the master"
         }
     case .read, .lockingRead, .write, .tableDefinition, .transaction, .session: return "a \(role.rawValue) may not run this; \(elsewhere)"
     }

@@ -1,31 +1,31 @@
-/// Statements that are replicated as text and run again on every other node, by what can shape them there.
+/// Kinds of statement that replicate as text and that other nodes re-execute, grouped by the settings that can affect the result.
 package struct DefinitionKinds: OptionSet, Hashable, Sendable {
     package let rawValue: UInt16
 
     package init(rawValue: UInt16) { self.rawValue = rawValue }
 
-    /// CREATE TABLE or SEQUENCE that leaves the engine to the session.
+    /// CREATE TABLE or SEQUENCE that uses the session's default engine.
     package static let createWithoutEngine = DefinitionKinds(rawValue: 1 << 0)
     /// CREATE TABLE or SEQUENCE with ENGINE.
     package static let createWithEngine = DefinitionKinds(rawValue: 1 << 1)
-    /// CREATE TABLE … SELECT: the server writes the table's definition itself.
+    /// CREATE TABLE … SELECT, for which the server generates the logged table definition.
     package static let createFromQuery = DefinitionKinds(rawValue: 1 << 2)
     /// ALTER TABLE, CREATE and DROP INDEX, OPTIMIZE, REPAIR.
     package static let alter = DefinitionKinds(rawValue: 1 << 3)
     /// ANALYZE TABLE
     package static let analyze = DefinitionKinds(rawValue: 1 << 4)
-    /// Statements about accounts and roles.
+    /// Account and role statements.
     package static let accounts = DefinitionKinds(rawValue: 1 << 5)
-    /// CALL, and dynamic SQL that can't be read beforehand: any of the others may be in it.
+    /// CALL, or dynamic SQL whose text is not known in advance. Either may contain any of the other kinds.
     package static let hidden = DefinitionKinds(rawValue: 1 << 6)
 
-    /// A routine, trigger or event, which keeps the sql_mode it was made under.
+    /// A routine, trigger or event, which stores the sql_mode that it was created under.
     package static let stored = DefinitionKinds(rawValue: 1 << 7)
 
-    /// A body that has a CREATE TABLE … SELECT.
+    /// A stored program whose body contains CREATE TABLE … SELECT.
     package static let storedFromQuery = DefinitionKinds(rawValue: 1 << 8)
 
-    /// One that the text itself gives a sql_mode under which the server leaves something out, or one that is not written out.
+    /// DDL for which the text itself sets a sql_mode that makes the server log it incompletely, or a sql_mode that is not a literal.
     package static let tersely = DefinitionKinds(rawValue: 1 << 9)
 
     static let create: DefinitionKinds = [createWithoutEngine, createWithEngine, createFromQuery]

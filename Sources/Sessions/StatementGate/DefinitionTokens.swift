@@ -1,14 +1,14 @@
-/// The tokens of one definition, read as a whole: what they mean together depends on more than the next one.
+/// All tokens of one DDL statement, buffered because the determinism checks need more than one token of lookahead.
 struct DefinitionTokens {
     struct Piece {
         let kind: Token.Kind
-        /// In lower case; empty for anything but an unquoted word.
+        /// The lowercase text of an unquoted word; empty for any other token.
         let word: String
-        /// A name's or string's content, without quotes.
+        /// The content of an identifier or string, without quotes.
         let content: [UInt8]
         /// The character of a `.punctuation`, else 0.
         let byte: UInt8
-        /// Where the text goes on behind it.
+        /// The offset just past the token.
         let end: Int
 
         var isName: Bool { kind == .word || kind == .quotedName }
@@ -29,15 +29,15 @@ struct DefinitionTokens {
             Piece(kind: token.kind, word: word, content: content, byte: token.kind == .punctuation ? token.byte : 0, end: end))
     }
 
-    /// Empty where there is none.
+    /// Returns the lowercase word at the index, or an empty string if there is none.
     func word(_ index: Int) -> String { index < pieces.count && index >= 0 ? pieces[index].word : "" }
 
     func isCharacter(_ index: Int, _ character: Unicode.Scalar) -> Bool { index < pieces.count && pieces[index].isCharacter(character) }
 
-    /// Whether the words stand there one after another.
+    /// Whether these words appear consecutively at the index.
     func words(_ wanted: String..., at index: Int) -> Bool { wanted.indices.allSatisfy { word(index + $0) == wanted[$0] } }
 
-    /// Behind the parenthesis that closes the one at `index`, or the end.
+    /// Returns the index after the parenthesis that closes the one at `index`, or the end of the range.
     func closing(_ index: Int, in range: Range<Int>) -> Int {
         var open = 0
         for place in index..<range.upperBound {
@@ -48,7 +48,7 @@ struct DefinitionTokens {
         return range.upperBound
     }
 
-    /// Parts between commas outside parentheses.
+    /// Splits the range at commas outside parentheses.
     func items(in range: Range<Int>) -> [Range<Int>] {
         var items: [Range<Int>] = []
         var start = range.lowerBound
@@ -60,7 +60,7 @@ struct DefinitionTokens {
         return items.filter { !$0.isEmpty }
     }
 
-    /// Places outside parentheses.
+    /// Returns the token indexes outside parentheses.
     func outside(_ range: Range<Int>) -> [Int] {
         var places: [Int] = []
         var place = range.lowerBound
@@ -75,17 +75,17 @@ struct DefinitionTokens {
         return places
     }
 
-    /// Whether one of the words is there, outside parentheses.
+    /// Whether any of the words occurs outside parentheses.
     func has(_ wanted: Set<String>, in range: Range<Int>) -> Bool { outside(range).contains { wanted.contains(pieces[$0].word) } }
 
-    /// `name` or `database.name` at the index, and the index behind it; nil where there is no name.
+    /// Parses `name` or `database.name` at the index and returns it with the next index. Returns nil if there is no identifier.
     func table(at index: Int) -> (database: [UInt8]?, table: [UInt8], next: Int)? {
         guard index < pieces.count, pieces[index].isName else { return nil }
         guard isCharacter(index + 1, "."), index + 2 < pieces.count, pieces[index + 2].isName else { return (nil, pieces[index].content, index + 1) }
         return (pieces[index].content, pieces[index + 2].content, index + 3)
     }
 
-    // MARK: What matters wherever it stands
+    // MARK: Clauses that matter in any position
 
     /// DATA DIRECTORY [=] '…', INDEX DIRECTORY [=] '…'
     var namesDirectory: Bool {
@@ -95,7 +95,7 @@ struct DefinitionTokens {
         }
     }
 
-    /// [STORAGE] ENGINE [=] name; in lower case.
+    /// Returns the lowercase engine name of each [STORAGE] ENGINE [=] name clause.
     func engines(in range: Range<Int>) -> [String] {
         range.compactMap { index in
             guard word(index) == "engine" else { return nil }
@@ -116,13 +116,13 @@ struct DefinitionTokens {
         }
     }
 
-    /// Whether the expression there may have another value on another node, or at another time.
+    /// Whether the expression is nondeterministic: its value may differ between nodes or over time.
     func isChance(in range: Range<Int>) -> Bool {
         range.contains { index in
             let piece = pieces[index]
             switch piece.kind {
             case .userVariable, .systemVariable: return true
-            case .word where Self.chances.contains(piece.word): return true
+            case .word where Self.nondeterministicWords.contains(piece.word): return true
             case .word, .quotedName:
                 if piece.word == "next" || piece.word == "previous" { return words("value", "for", at: index + 1) }
                 guard isCharacter(index + 1, "(") else { return false }
@@ -132,25 +132,26 @@ struct DefinitionTokens {
         }
     }
 
-    /// Called without parentheses, some of them in Oracle's mode.
-    private static let chances: Set<String> = ["current_user", "current_role", "nextval", "currval", "sysdate"]
+    /// Nondeterministic functions that need no parentheses, some only in Oracle mode.
+    private static let nondeterministicWords: Set<String> = ["current_user", "current_role", "nextval", "currval", "sysdate"]
 
-    /// … AS ( expression ), of a generated column.
+    /// Whether the column is generated, AS (expression), from a nondeterministic expression.
     func isGeneratedByChance(in column: Range<Int>) -> Bool {
         outside(column).contains { word($0) == "as" && isCharacter($0 + 1, "(") && isChance(in: $0 + 1..<closing($0 + 1, in: column)) }
     }
 
-    /// DEFAULT expression, of a column.
+    /// Whether the column's DEFAULT expression is nondeterministic.
     func isDefaultChance(in column: Range<Int>) -> Bool {
         outside(column).contains { place in
             guard word(place) == "default" else { return false }
-            let end = outside(place + 1..<column.upperBound).first { Self.behindDefault.contains(word($0)) && $0 > place + 1 } ?? column.upperBound
+            let end =
+                outside(place + 1..<column.upperBound).first { Self.defaultTerminators.contains(word($0)) && $0 > place + 1 } ?? column.upperBound
             return isChance(in: place + 1..<end)
         }
     }
 
-    /// What ends a DEFAULT's expression.
-    private static let behindDefault: Set<String> = [
+    /// The keywords that end a DEFAULT expression.
+    private static let defaultTerminators: Set<String> = [
         "comment", "references", "after", "first", "check", "not", "null", "on", "collate", "auto_increment", "primary", "unique", "key", "invisible",
         "compressed", "with", "without", "column_format", "storage", "as", "generated", "constraint",
     ]

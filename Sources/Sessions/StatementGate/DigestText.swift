@@ -1,4 +1,4 @@
-/// A statement without its values and comments, as it may be shown to others: `SELECT a FROM t WHERE b IN (?, ...)`.
+/// A statement digest without values and comments, safe to show to other users: `SELECT a FROM t WHERE b IN (?, ...)`.
 package struct DigestText {
     private static let bytesMax = 1024
     package static let readBytesMax = 4096
@@ -11,8 +11,9 @@ package struct DigestText {
     private var out: [UInt8] = []
     private var previous = Token()
 
-    /// At most 1 KiB. Of what may hold a password the first two words: that may lack its quotes.
-    /// - Parameter readBytesMax: of a longer statement the beginning tells enough.
+    /// Returns a digest of at most 1 KiB. A statement that may contain a password is cut to two words, because the password may be
+    /// unquoted.
+    /// - Parameter readBytesMax: the length of the prefix that is read from a longer statement.
     package static func of(_ sql: [UInt8], mode: LexicalMode, classes: StatementClasses, readBytesMax: Int = readBytesMax) -> String {
         sql.prefix(readBytesMax).withUnsafeBytes { bytes in
             var (lexer, digest) = (Lexer(bytes, mode: mode, assumedVersion: nil), DigestText())
@@ -22,14 +23,14 @@ package struct DigestText {
                 digest.add(token, bytes[token.range].prefix(bytesMax), isBeforeDigit: lexer.peeks(".") || isDigit(lexer.peek() ?? 0))
                 left -= 1
             }
-            // Wherever in a list it was cut off.
+            // Trim a partial list, so that the digest does not depend on where the list was cut.
             while let last = digest.out.last, " ?,.()".utf8.contains(last) { digest.out.removeLast() }
             return String(decoding: digest.out.prefix(bytesMax - 4), as: UTF8.self) + " ..."
         }
     }
 
     private mutating func add(_ token: Token, _ text: Slice<UnsafeRawBufferPointer>, isBeforeDigit: Bool) {
-        // A value's sign, and NULL in the place of one, are values, too.
+        // A number's sign and a NULL in value position count as values too.
         let isValueNext = isOneOf("(,=<>", previous) || previous.kind == .assign
         if isValueNext, token.isPunctuation("-"), isBeforeDigit { return }
         if isBlank(before: token) { out.append(0x20) }
@@ -48,7 +49,7 @@ package struct DigestText {
 
     private func isOneOf(_ signs: String, _ token: Token) -> Bool { token.kind == .punctuation && signs.utf8.contains(token.byte) }
 
-    /// By the tokens alone, so that it does not matter how the statement was laid out.
+    /// Whether a space precedes the token. This depends only on the tokens, so the statement's original layout does not matter.
     private func isBlank(before token: Token) -> Bool {
         if out.isEmpty || previous.kind == .systemVariable || isOneOf("(.", previous) || isOneOf("),.;", token) { return false }
         return !(isOneOf("<>=!|&", previous) && isOneOf("<>=|&", token))

@@ -1,16 +1,16 @@
-/// What the operator has opened beyond the defaults.
+/// The configuration and session state that the gate's rules depend on.
 package struct GateOptions: Sendable, Hashable {
-    /// Several statements in one request.
+    /// Whether a request may contain several statements.
     package var multiStatements: Bool
-    /// On the master: statements that read or write the server's files.
+    /// Whether statements on the master may read or write the server's files.
     package var files: Bool
-    /// The client itself hands over what LOAD DATA LOCAL reads.
+    /// Whether the client itself sends the file for LOAD DATA LOCAL.
     package var clientFiles = false
     /// The session's current database is `mysql`.
     package var isInSystemDatabase = false
-    /// Clients' statements run as an account of the node's own, which they may not change.
+    /// Whether client statements run under a shared node-owned account, which clients may not change.
     package var sharesAccount: Bool
-    /// What the server's sessions begin with of the variables that shape definitions.
+    /// The server's defaults for the variables that affect DDL.
     package var values: ServerValues
 
     package init(multiStatements: Bool = false, files: Bool = false, sharesAccount: Bool = false, values: ServerValues = ServerValues()) {
@@ -21,23 +21,23 @@ package struct GateOptions: Sendable, Hashable {
     }
 }
 
-/// What to do with a statement.
+/// The gate's verdict on a statement.
 package enum GateDecision: Equatable, Sendable {
-    /// Here, on any connection.
+    /// Run on this node, on any connection.
     case run
-    /// To the master.
+    /// Forward to the master.
     case forward
-    /// On the connection that keeps the session's state.
+    /// Run on the connection that holds the session's state.
     case inSession
     case refuse(Refusal)
 }
 
-/// An answer in place of running a statement.
+/// The error returned for a refused statement.
 package struct Refusal: Equatable, Sendable {
     package let code: RefusalCode
     /// The SQLSTATE.
     package let state: String
-    /// What was refused, why, and what to do.
+    /// Says what was refused, why, and what to do.
     package let message: String
 
     package init(code: RefusalCode, state: String = "42000", message: String) {

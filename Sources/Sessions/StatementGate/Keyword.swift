@@ -1,4 +1,4 @@
-/// The words and function names the gate looks at. All other words are names to it.
+/// The keywords and function names that the gate recognizes. It treats all other words as identifiers.
 enum Keyword: String, CaseIterable {
     case after, aggregate, algorithm, all, alter, analyze, and, `as`, ascii, atomic, authid
     case backup, before, begin, benchmark, binary, binlog, body, byte
@@ -36,7 +36,7 @@ enum Keyword: String, CaseIterable {
     case xa, xml, zerofill
 }
 
-/// A word of at most 24 bytes, lower-cased, packed so that two words compare in three steps and without an allocation.
+/// A lowercased word of at most 24 bytes, packed into three integers so that comparison needs no allocation.
 struct PackedWord: Hashable {
     private var first: UInt64 = 0
     private var second: UInt64 = 0
@@ -44,7 +44,7 @@ struct PackedWord: Hashable {
 
     static let lengthMax = 24
 
-    /// Nil for a word that is longer than any keyword.
+    /// Returns nil for a word that is longer than any keyword.
     @inline(__always)
     init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count <= Self.lengthMax else { return nil }
@@ -58,7 +58,7 @@ struct PackedWord: Hashable {
         }
     }
 
-    /// A slot of the keyword table. The multiplier spreads the words; collisions go to the next slot.
+    /// The word's hash slot in the keyword table. Collisions are resolved by linear probing.
     @inline(__always)
     var slot: Int {
         let mixed = (first ^ second &* 31 ^ third &* 131) &* 0x9E37_79B9_7F4A_7C15
@@ -66,7 +66,7 @@ struct PackedWord: Hashable {
     }
 }
 
-/// Finds a word's keyword: open addressing over 1024 slots, filled once.
+/// An immutable open-addressing hash table of 1024 slots that maps words to keywords.
 struct KeywordTable: Sendable {
     static let shared = KeywordTable()
 
@@ -84,7 +84,7 @@ struct KeywordTable: Sendable {
         self.slots = slots
     }
 
-    /// The keyword spelled by these bytes, in any case.
+    /// Returns the keyword that the bytes spell, ignoring case.
     @inline(__always)
     func keyword(_ bytes: UnsafeRawBufferPointer) -> Keyword? {
         guard let word = PackedWord(bytes) else { return nil }
@@ -97,7 +97,7 @@ struct KeywordTable: Sendable {
     }
 }
 
-/// ASCII only: the bytes above 127 stay as they are.
+/// Lowercases an ASCII letter and returns any other byte unchanged.
 @inline(__always)
 func lowercased(_ byte: UInt8) -> UInt8 {
     byte &- 0x41 < 26 ? byte | 0x20 : byte

@@ -1,22 +1,22 @@
-/// Cuts a text into tokens as MariaDB 10.11's own scanner does (`Lex_input_stream::lex_one_token` is the reference for every oddity below).
+/// Tokenizes SQL as MariaDB 10.11 does. `Lex_input_stream::lex_one_token` is the reference for every special case below.
 ///
-/// A value of a few words: copying it is how the parser looks ahead.
+/// The struct is small, so the parser copies it to look ahead.
 struct Lexer {
     let text: UnsafeRawBufferPointer
     var mode: LexicalMode { didSet { readCharset() } }
-    /// A blank besides ASCII's; a space where the character set has none.
+    /// The character set's non-ASCII whitespace byte, or a space if it has none.
     private(set) var blank: UInt8 = 0x20
-    /// A character's second byte can be a sign of ASCII.
+    /// Whether the second byte of a character can be ASCII punctuation.
     private(set) var hidesSigns = false
-    /// The server version to read version comments for; nil executes them all.
+    /// The server version assumed for version comments. If nil, all of them are executed.
     let assumedVersion: Int?
     var position = 0
-    /// Inside an executable comment, whose `*/` is still to come.
+    /// Whether the lexer is inside an executable comment and still expects its `*/`.
     var insideExecutableComment = false
     var hasPassedComment = false
-    /// A dot was just read: what follows directly is a name, whatever it spells.
+    /// Set after a dot: a word that follows immediately is an identifier, even if it spells a keyword.
     private var nameFollows = false
-    /// The last token was a word that a dot follows directly, so that `t.5` is a name.
+    /// Set if the last token was a word directly followed by a dot, so that `t.5` is a qualified name.
     private var wordBeforeDot = false
 
     init(_ text: UnsafeRawBufferPointer, mode: LexicalMode, assumedVersion: Int?) {
@@ -31,11 +31,11 @@ struct Lexer {
         hidesSigns = mode.charset.hidesSigns
     }
 
-    /// Whether a name goes on, or begins, with the byte.
+    /// Whether the byte can be part of an unquoted identifier.
     @inline(__always)
     func isWord(_ byte: UInt8) -> Bool { isWordByte(byte) && byte != blank }
 
-    /// The byte at an offset from the position; nil past the end.
+    /// Returns the byte at an offset from the current position, or nil past the end.
     @inline(__always)
     func peek(_ offset: Int = 0) -> UInt8? {
         let index = position + offset
@@ -62,7 +62,7 @@ struct Lexer {
         } else {
             let first = position
             try readOther(byte, into: &token)
-            // Every token has its place, also one whose text nobody reads: `.5`, `\N`, `:=`, `@@`.
+            // Every token gets a range, even if its text is never read: `.5`, `\N`, `:=`, `@@`.
             if token.range.upperBound == 0 { token.range = first..<position }
         }
         return token
@@ -74,7 +74,7 @@ struct Lexer {
         token.range = try wordRange(from: position)
         let isMember = nameFollows
         nameFollows = false
-        // `drop.a` is a name: the dot makes it one.
+        // In `drop.a`, the dot makes `drop` an identifier.
         if peeks("."), let following = peek(1), isWord(following) {
             wordBeforeDot = true
         } else if !isMember {
@@ -82,7 +82,7 @@ struct Lexer {
         }
     }
 
-    /// Moves over a word, checking what it has of UTF-8.
+    /// Skips a word and validates its non-ASCII characters.
     private mutating func wordRange(from start: Int) throws(Unsorted.Reason) -> Range<Int> {
         while let byte = peek(), isWord(byte) {
             if byte < 0x80 { position += 1 } else { try readForeign() }
@@ -90,7 +90,7 @@ struct Lexer {
         return start..<position
     }
 
-    /// Reads a number; false where the digits begin a name such as `1a`.
+    /// Reads a number. Returns false if the digits start an identifier such as `1a`.
     private mutating func readNumber(into token: inout Token) -> Bool {
         let start = position
         if peeks("0"), peeks("x", at: 1) || peeks("b", at: 1) {
@@ -121,7 +121,7 @@ struct Lexer {
         _ = readExponent()
     }
 
-    /// Reads `e5`, `E-5`. The digits end it: in `1e5INTO` a word follows.
+    /// Reads an exponent such as `e5` or `E-5`. The exponent ends with its digits, so `1e5INTO` is a number and a keyword.
     private mutating func readExponent() -> Bool {
         guard let letter = peek(), letter | 0x20 == 0x65 else { return false }
         let signed = peeks("+", at: 1) || peeks("-", at: 1)
@@ -179,7 +179,7 @@ struct Lexer {
         position += 1
     }
 
-    /// `@@`, or `@` with the name or host that directly follows.
+    /// Reads `@@`, or `@` and the variable name or host that directly follows.
     private mutating func readVariable(into token: inout Token) throws(Unsorted.Reason) {
         position += 1
         switch peek() {
@@ -196,7 +196,7 @@ struct Lexer {
             try readQuotedName(0x60, into: &token)
         default:
             let start = position
-            // Where a second byte may be a quote, the server does not read whole characters here.
+            // The server reads bytes here, not whole characters, which is ambiguous if a second byte can be a quote.
             if hidesSigns, let byte = peek(), byte >= 0x80 { throw .strayCharacter }
             while let byte = peek(), isWord(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hidesSigns { position += 1 }
             token.range = start..<position

@@ -1,5 +1,5 @@
 extension Lexer {
-    /// Moves over blanks and comments, and into and out of executable comments.
+    /// Skips whitespace and comments, including the delimiters of executable comments.
     @inline(__always)
     mutating func skipBlanks() throws(Unsorted.Reason) {
         while let byte = peek() {
@@ -13,14 +13,14 @@ extension Lexer {
         }
     }
 
-    /// False where the character begins no comment.
+    /// Returns false if the byte does not start a comment.
     private mutating func skipComment(_ byte: UInt8) throws(Unsorted.Reason) -> Bool {
         switch byte {
         case 0x23:
             try skipLine()
         case 0x2D where peeks("-", at: 1) && isBlankOrControl(peek(2) ?? 0):
             try skipLine()
-        // Some of these are control characters to the server, and begin a comment.
+        // The server treats some non-ASCII bytes as control characters, which would make `--` start a comment.
         case 0x2D where peeks("-", at: 1) && mode.charset != .utf8 && (peek(2) ?? 0) >= 0x80:
             throw .strayCharacter
         case 0x2F where peeks("*", at: 1):
@@ -46,10 +46,10 @@ extension Lexer {
         }
         position = version.end
         if version.isExecuted(assuming: assumedVersion) {
-            // One inside another is ended with it, by the first `*/`.
+            // Executable comments do not nest: the first `*/` ends both the inner and the outer one.
             insideExecutableComment = true
         } else {
-            // MariaDB lets a comment it doesn't execute hold one level of others.
+            // MariaDB allows one level of nested comments inside a version comment that it skips.
             try skipToCommentEnd(nested: true)
         }
     }
@@ -78,17 +78,17 @@ extension Lexer {
     }
 }
 
-/// The head of a `/*! … */` or `/*M! … */` comment.
+/// The opening of a `/*! … */` or `/*M! … */` comment.
 struct VersionComment {
-    /// Nil executes everywhere.
+    /// The minimum server version, or nil if every server executes the comment.
     let version: Int?
     let isMariaDBOnly: Bool
-    /// Where its content begins.
+    /// The offset at which the comment's content starts.
     let end: Int
 
-    /// The oldest server a node runs on: what such a server executes, all execute.
+    /// The oldest supported server version. Every supported server executes the comments that this one does.
     static let oldestServer = 100_600
-    /// What names one from here on names none there is: dumps keep parts from all servers so.
+    /// No real server has this version or a higher one. Dumps use such versions to hide text from all servers.
     private static let newestServer = 990_000
 
     init?(in text: UnsafeRawBufferPointer, at start: Int) {
@@ -107,13 +107,13 @@ struct VersionComment {
         end = start + head + (digits >= 5 ? digits : 0)
     }
 
-    /// MariaDB leaves these to MySQL 5.7 and later, with which it shares no history.
+    /// Whether the version belongs to MySQL 5.7 or later. MariaDB skips such comments.
     private var isMySQLOnly: Bool {
         guard let version, !isMariaDBOnly else { return false }
         return (50_700...99_999).contains(version)
     }
 
-    /// Some server may skip it.
+    /// Whether some supported server may skip the comment.
     var isAmbiguous: Bool {
         guard let version else { return false }
         return version > Self.oldestServer && version < Self.newestServer || isMySQLOnly

@@ -1,10 +1,10 @@
 extension Lexer {
-    /// Reads a string with its escapes and doubled quotes; `range` is what is between the outer quotes.
+    /// Reads a string literal, allowing escapes and doubled quotes. The token's `range` excludes the outer quotes.
     mutating func readString(_ quote: UInt8, into token: inout Token) throws(Unsorted.Reason) {
         try readQuoted(quote, as: .string, into: &token)
     }
 
-    /// Reads a quoted name, in which only the quote itself can be doubled.
+    /// Reads a quoted identifier, in which a doubled quote is the only escape.
     mutating func readQuotedName(_ quote: UInt8, into token: inout Token) throws(Unsorted.Reason) {
         try readQuoted(quote, as: .quotedName, into: &token)
     }
@@ -16,7 +16,7 @@ extension Lexer {
         while true {
             position = text.offset(from: position, of: quote, escapes ? 0x5C : quote, kind == .quotedName ? 0 : quote, foreign: hidesSigns)
             guard let byte = peek() else { break }
-            // MariaDB gives up a name's quote at a NUL byte and reads on after it.
+            // MariaDB abandons a quoted identifier at a NUL byte and resumes scanning after the quote.
             if byte == 0, kind == .quotedName { throw .nulByte }
             if byte == quote, peek(1) != quote {
                 token.kind = kind
@@ -31,7 +31,7 @@ extension Lexer {
         throw .unterminatedQuote
     }
 
-    /// What a string says once its escapes are taken out.
+    /// Returns the token's content with escapes and doubled quotes resolved.
     func decoded(_ token: Token) -> [UInt8] {
         var result: [UInt8] = []
         result.reserveCapacity(token.range.count)

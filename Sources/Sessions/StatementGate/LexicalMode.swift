@@ -1,17 +1,17 @@
-/// What of a session changes how MariaDB reads its texts: some of `@@sql_mode`, and `@@character_set_client`.
+/// The session settings that change how MariaDB parses SQL: some `@@sql_mode` flags, and `@@character_set_client`.
 package struct LexicalMode: Hashable, Sendable {
-    /// `"…"` is a quoted name, not a string.
+    /// Whether `"…"` is a quoted identifier instead of a string.
     package var ansiQuotes: Bool
-    /// A backslash in a string is a character like any other.
+    /// Whether a backslash in a string is an ordinary character.
     package var noBackslashEscapes: Bool
-    /// PL/SQL in place of SQL/PSM, and `sequence.NEXTVAL` advances a sequence.
+    /// Whether the syntax is PL/SQL instead of SQL/PSM. In that mode `sequence.NEXTVAL` advances a sequence.
     package var oracle: Bool
     package var charset: ClientCharset
 
     /// MariaDB's default: `"…"` is a string and a backslash escapes.
     package static let standard = LexicalMode(sqlMode: "")
 
-    /// Reads the comma list of `@@sql_mode`, in any case. The combination names count for what they stand for; unknown names are ignored.
+    /// Parses a comma-separated `@@sql_mode`, ignoring case. Combination modes such as ANSI are expanded, and unknown names are ignored.
     package init(sqlMode: String, charset: ClientCharset = .utf8) {
         self.charset = charset
         let names = sqlMode.split(separator: ",").map { $0.filter { $0 != " " }.uppercased() }

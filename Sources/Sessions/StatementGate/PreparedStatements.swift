@@ -1,6 +1,6 @@
-/// The statements a session has prepared, so that EXECUTE can be sorted. Names are compared as MariaDB does, without regard to ASCII case.
+/// A session's prepared statements, stored so that EXECUTE can be classified. As in MariaDB, names are compared ignoring ASCII case.
 package struct PreparedStatements: Sendable, Equatable {
-    /// Names remembered. A name beyond that is forgotten, which makes its EXECUTE opaque.
+    /// The maximum number of stored names. Further names are not stored, so their EXECUTE is classified as opaque.
     package static let countMax = 1024
 
     private var statements: [[UInt8]: Classification] = [:]
@@ -9,12 +9,12 @@ package struct PreparedStatements: Sendable, Equatable {
 
     package var isEmpty: Bool { statements.isEmpty }
 
-    /// What EXECUTE of the name would do; nil for a name not known.
+    /// Returns the classification of the named statement, or nil if the name is unknown.
     package func statement(named name: [UInt8]) -> Classification? {
         statements.isEmpty ? nil : statements[Self.key(name)]
     }
 
-    /// Call once a text has run without an error.
+    /// Records a text's PREPARE and DEALLOCATE statements. Call this after the text has run without an error.
     package mutating func applied(_ classification: Classification) {
         for preparation in classification.preparations { apply(preparation) }
     }

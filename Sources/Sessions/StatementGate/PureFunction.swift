@@ -1,4 +1,4 @@
-/// Functions of the server that have no effect and take no time of their own, and words that a parenthesis follows where nothing is called.
+/// Built-in functions without side effects or delays, and keywords that can precede a parenthesis without being a call.
 enum PureFunction {
     static func isNamed(_ name: UnsafeRawBufferPointer) -> Bool {
         guard name.count <= lengthMax else { return false }
@@ -42,7 +42,7 @@ enum PureFunction {
         + " is_free_lock is_ipv4 is_ipv4_compat is_ipv4_mapped is_ipv6 is_used_lock lengthb lpad_oracle ltrim_oracle name_const natural_sort_key"
         + " old_password password random_bytes replace_oracle rpad_oracle rtrim_oracle sformat sleep substr_oracle sys_guid to_char trim_oracle"
         + " uncompress uncompressed_length updatexml uuid_short"
-    /// What these do is a fact of its own.
+    /// The parser tracks the effects of these functions separately.
     private static let noted =
         " nextval setval lastval get_lock release_lock release_all_locks load_file found_rows row_count last_insert_id"
     private static let documents =

@@ -1,15 +1,15 @@
-/// Functions whose value is the same on every node that runs the text: what they take from the session, the binlog carries along.
+/// Functions that return the same value on every node that runs the statement. The binlog carries any session state that they use.
 package enum RepeatableFunction {
     package static func isNamed(_ name: String) -> Bool {
-        // Those of geometry are many, and all alike in this.
+        // The many geometry functions are all deterministic, so they are matched by prefix.
         names.contains(name) || name.hasPrefix("st_") || name.hasPrefix("mbr") || PureFunction.isNamed(name) && !others.contains(name)
     }
 
-    /// Functions of the server that are known not to be.
+    /// Whether the name is a built-in function that is known to be nondeterministic.
     package static func isKnownOther(_ name: String) -> Bool { others.contains(name) }
 
-    /// Besides those that have no effect.
-    private static let names = words(
+    /// Deterministic functions in addition to those in `PureFunction`.
+    private static let names = wordSet(
         """
         add_months aes_decrypt aes_encrypt charset chr coercibility collation column_check column_exists column_get column_json column_list column_create column_add \
         column_delete compress concat_operator_oracle crc32c datetime decode decode_histogram decode_oracle encode extractvalue interval \
@@ -20,7 +20,7 @@ package enum RepeatableFunction {
         format_bytes multipolygon point linestring polygon varbinary nchar nvarchar time year timestamp inet6 uuid_to_bin
         """)
 
-    private static let others = words(
+    private static let others = wordSet(
         """
         benchmark binlog_gtid_pos connection_id current_role current_user des_decrypt des_encrypt encrypt found_rows get_lock is_free_lock \
         is_used_lock last_insert_id last_value lastval load_file master_gtid_wait master_pos_wait nextval rand random_bytes release_all_locks \
@@ -29,5 +29,5 @@ package enum RepeatableFunction {
         trt_trx_sees trt_trx_sees_eq
         """)
 
-    private static func words(_ text: String) -> Set<String> { Set(text.split { $0 == " " || $0 == "\n" }.map(String.init)) }
+    private static func wordSet(_ text: String) -> Set<String> { Set(text.split { $0 == " " || $0 == "\n" }.map(String.init)) }
 }

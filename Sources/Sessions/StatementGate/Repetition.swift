@@ -1,13 +1,13 @@
-/// What of a text runs again on every other node, and what it takes from its session, its server or chance.
+/// The parts of a text that other nodes re-execute, and their dependencies on the session, the server or nondeterministic values.
 package struct Repetition: Sendable, Equatable {
     package internal(set) var kinds: DefinitionKinds = []
-    /// What the text alone shows, in order.
+    /// The sources of nondeterminism that the text alone reveals, in order.
     package internal(set) var obstacles: [NotRepeatable] = []
-    /// Settings in the text that matter to definitions, and can't be seen in the session before those run.
+    /// Assignments in the text that affect DDL and are not visible in the session's state before the DDL runs.
     package internal(set) var settings: [Setting] = []
-    /// What is to be looked up in the server before the text runs.
+    /// The table checks to run against the server before the text executes.
     package internal(set) var looks: [TableLook] = []
-    /// Where in the text of a CREATE TABLE that names no engine one can be named; nil where there is no such place.
+    /// The offset at which ENGINE can be inserted into a CREATE TABLE that names none, or nil if there is no such offset.
     package internal(set) var engineAt: Int?
 
     package init() {}
@@ -22,13 +22,13 @@ package struct Repetition: Sendable, Equatable {
             case statement
             /// In a body or a compound statement.
             case body
-            /// A SET among other statements.
+            /// A plain SET, possibly among other statements.
             case session
         }
 
-        /// In lower case.
+        /// The lowercase variable name.
         package let name: String
-        /// Nil where it is not written out.
+        /// The assigned value, or nil if it is not a literal.
         package let value: String?
         package let place: Place
     }
@@ -40,7 +40,7 @@ package struct Repetition: Sendable, Equatable {
         for look in other.looks where !looks.contains(look) { looks.append(look) }
     }
 
-    /// In a body, which runs later, nothing can be looked up.
+    /// Returns the analysis for use in a body. A body runs later, so table checks are impossible and are replaced by their assumed results.
     func unseen() -> Repetition {
         var found = self
         for look in looks where !look.isHarmlessUnseen { found.found(look.otherwise) }
@@ -53,37 +53,37 @@ package struct Repetition: Sendable, Equatable {
     }
 }
 
-/// A table that the server is asked about before a definition of it runs.
+/// A check of a table on the server, made before DDL on that table runs.
 package struct TableLook: Sendable, Hashable {
     package enum Question: Sendable, Hashable {
-        /// It has no rows.
+        /// The table has no rows.
         case isEmpty
-        /// It has no rows, or InnoDB keeps them in the order of a key, which is the same on every node.
+        /// The table is empty, or InnoDB stores its rows in key order, which is the same on every node.
         case hasOrder
-        /// It has a PRIMARY or UNIQUE key that is not among those named.
+        /// The table has a PRIMARY or UNIQUE key other than the listed ones.
         case hasUniqueKey(besides: [[UInt8]])
-        /// It has a UNIQUE key that is not among those named, or no SPATIAL one.
+        /// The table has a UNIQUE key other than the listed ones, or has no SPATIAL key.
         case hasUniqueKeyIfSpatial(besides: [[UInt8]])
-        /// It is not one of the session's temporary tables.
+        /// The table is not a temporary table of the session.
         case isPermanent
-        /// None of its foreign keys changes its rows.
+        /// No foreign key of the table has a cascading action.
         case hasNoCascade
-        /// It is not system-versioned.
+        /// The table is not system-versioned.
         case isUnversioned
-        /// No foreign key refers to a table of the database, which is all that is named.
+        /// No foreign key refers to a table of the database. This check names only a database.
         case hasNoReferences
     }
 
-    /// Nil: in the session's database.
+    /// The table's database, or nil for the session's current database.
     package let database: [UInt8]?
     package let table: [UInt8]
     package let question: Question
-    /// A column that is there and becomes AUTO_INCREMENT: those of its values that are none get numbers behind the greatest.
+    /// An existing column that becomes AUTO_INCREMENT. Its rows without a value are numbered after the current maximum.
     package var numbered: [UInt8]?
-    /// What is wrong where the answer is no.
+    /// The reason to report if the check fails.
     package let otherwise: NotRepeatable
 
-    /// Whether the answer is held to be yes where nothing can be looked up.
+    /// Whether the check is assumed to pass if it cannot be run.
     var isHarmlessUnseen: Bool {
         switch question {
         case .isEmpty, .hasOrder, .hasUniqueKey, .hasNoReferences: false

@@ -1,10 +1,10 @@
-/// What the server's sessions begin with of the variables that shape definitions: by name in lower case, as the server spells them.
+/// The server's defaults for the session variables that affect DDL, keyed by lowercase name.
 package struct ServerValues: Sendable, Hashable {
     private var values: [String: String]
 
     package init(_ values: [String: String] = [:]) { self.values = values.mapValues(Self.canonical) }
 
-    /// Whether a session with this value has another than it began with; nil stands for a value that is not written out.
+    /// Whether the value differs from the server's default. A nil value stands for a non-literal and always counts as different.
     package func differs(_ name: String, _ value: String?) -> Bool {
         guard let value else { return true }
         return value.lowercased() != "default" && values[name] != Self.canonical(value)

@@ -1,10 +1,10 @@
-/// What a statement does to its session, or needs from it: what decides whether a session can share connections.
+/// The session state that a statement changes or depends on. These facts decide whether a session can share connections.
 @usableFromInline package struct SessionFacts: OptionSet, Hashable, Sendable {
     @usableFromInline package let rawValue: UInt64
 
     @inlinable package init(rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// SET of a variable of the session, by whatever spelling; also NAMES, CHARACTER SET and ROLE.
+    /// SET of a session variable in any syntax, including SET NAMES, CHARACTER SET and ROLE.
     package static let setsSessionVariable = SessionFacts(rawValue: 1 << 0)
     /// SET @x
     package static let setsUserVariable = SessionFacts(rawValue: 1 << 1)
@@ -20,44 +20,44 @@
     package static let unlocksTables = SessionFacts(rawValue: 1 << 9)
     /// GET_LOCK(), RELEASE_LOCK(), RELEASE_ALL_LOCKS()
     package static let advisoryLock = SessionFacts(rawValue: 1 << 10)
-    /// Asks about the statement before: SHOW WARNINGS, FOUND_ROWS(), ROW_COUNT(), @@warning_count, GET DIAGNOSTICS, …
+    /// Reads the previous statement's diagnostics: SHOW WARNINGS, FOUND_ROWS(), ROW_COUNT(), @@warning_count, GET DIAGNOSTICS, …
     package static let readsDiagnostics = SessionFacts(rawValue: 1 << 11)
     /// LAST_INSERT_ID(), @@last_insert_id, @@identity
     package static let readsLastInsertID = SessionFacts(rawValue: 1 << 12)
     /// HANDLER … OPEN
     package static let opensHandler = SessionFacts(rawValue: 1 << 13)
     package static let callsRoutine = SessionFacts(rawValue: 1 << 14)
-    /// Ends an open transaction by committing it: definitions, accounts, LOCK TABLES and the like.
+    /// Causes an implicit commit, as DDL, account statements and LOCK TABLES do.
     package static let implicitlyCommits = SessionFacts(rawValue: 1 << 15)
-    /// LOCK TABLES with a WRITE lock among them: such a lock must be held on the master.
+    /// LOCK TABLES with at least one WRITE lock, which must be held on the master.
     package static let locksForWriting = SessionFacts(rawValue: 1 << 16)
-    /// SET sql_mode to one by which texts are read otherwise, or to what isn't written out.
+    /// SET sql_mode to a value that changes the lexical mode, or to a non-literal.
     package static let setsSQLMode = SessionFacts(rawValue: 1 << 17)
     /// SET [SESSION] TRANSACTION READ WRITE
     package static let opensForWriting = SessionFacts(rawValue: 1 << 18)
-    /// Changes the account that it runs as: SET PASSWORD and SET DEFAULT ROLE without FOR, CURRENT_USER.
+    /// Changes the current account: SET PASSWORD or SET DEFAULT ROLE without FOR, or a statement that names CURRENT_USER.
     package static let changesOwnAccount = SessionFacts(rawValue: 1 << 19)
-    /// SET STATEMENT … FOR: the variables are set back behind it.
+    /// SET STATEMENT … FOR, which restores the variables after the statement.
     package static let setsForStatement = SessionFacts(rawValue: 1 << 20)
-    /// SET NAMES and the like, to a character set in which texts are read otherwise, or to what isn't written out.
+    /// SET NAMES or an equivalent, to a character set that changes the lexical mode, or to a non-literal.
     package static let setsCharset = SessionFacts(rawValue: 1 << 21)
     /// SQL_CALC_FOUND_ROWS: FOUND_ROWS() is likely to follow.
     package static let countsFoundRows = SessionFacts(rawValue: 1 << 22)
-    /// A read, DO or SET that calls a function which is not known to be the server's own and without effects: it may do anything.
+    /// A read, DO or SET calls a function that is not a known side-effect-free built-in, and so may do anything.
     package static let callsFunction = SessionFacts(rawValue: 1 << 23)
-    /// NEXTVAL(), NEXT VALUE FOR: what LASTVAL() tells from then on. SETVAL() does not change that.
+    /// NEXTVAL() or NEXT VALUE FOR, which change the result of LASTVAL(). SETVAL() does not.
     package static let advancesSequence = SessionFacts(rawValue: 1 << 24)
     /// LASTVAL(), PREVIOUS VALUE FOR
     package static let readsLastValue = SessionFacts(rawValue: 1 << 25)
-    /// BACKUP STAGE START and what follows it, and BACKUP STAGE END
+    /// BACKUP STAGE START or a later stage; `endsBackup` is BACKUP STAGE END.
     package static let beginsBackup = SessionFacts(rawValue: 1 << 27)
     package static let endsBackup = SessionFacts(rawValue: 1 << 28)
     /// BACKUP LOCK, BACKUP UNLOCK
     package static let locksForBackup = SessionFacts(rawValue: 1 << 29)
     package static let unlocksForBackup = SessionFacts(rawValue: 1 << 30)
-    /// SLEEP(), BENCHMARK(): it is meant to take long.
+    /// SLEEP() or BENCHMARK(), so the statement is expected to be slow.
     package static let takesTime = SessionFacts(rawValue: 1 << 31)
-    /// CONNECTION_ID(): its client may use the number later.
+    /// CONNECTION_ID(), whose result the client may use later.
     package static let readsConnectionID = SessionFacts(rawValue: 1 << 32)
     /// Its result may list server variables: SHOW VARIABLES, the variable tables of information_schema, an endpoint variable in dynamic SQL.
     package static let listsVariables = SessionFacts(rawValue: 1 << 33)
@@ -69,7 +69,7 @@
     package static let readsLastGTID = SessionFacts(rawValue: 1 << 26)
 }
 
-/// What a statement does to the session's transaction.
+/// A statement's effect on the session's transaction.
 package enum TransactionVerb: Hashable, Sendable {
     case begin(readOnly: Bool)
     case commit(chain: Bool)
@@ -77,7 +77,7 @@ package enum TransactionVerb: Hashable, Sendable {
     case savepoint
     case rollbackToSavepoint
     case releaseSavepoint
-    /// SET autocommit; a value that isn't written out counts as off.
+    /// SET autocommit. A non-literal value counts as off.
     case setAutocommit(Bool)
     /// SET [SESSION] TRANSACTION
     case setCharacteristics

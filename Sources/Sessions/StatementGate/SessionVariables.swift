@@ -1,24 +1,25 @@
-/// What each variable of a session means for definitions, which the other nodes run again from their text, as their appliers' sessions.
+/// The effect of each session variable on DDL, which other nodes re-execute as text in their applier sessions.
 ///
-/// Found by running a corpus of definitions under other values of every variable on a master and a replica; a test fails where a server has a session
-/// variable that is not here.
+/// The lists come from running a corpus of DDL on a master and a replica with different values of every variable. A test fails if a server
+/// has a session variable that is not listed.
 package enum SessionVariables {
     package enum Effect: Hashable, Sendable {
-        /// Nothing that is stored depends on it.
+        /// No stored data depends on the variable.
         case harmless
-        /// The binlog carries it along with each statement.
+        /// The binlog records the value with each statement.
         case carried
-        /// The appliers' sessions have it so that they take whatever the master took.
+        /// Applier sessions use a permissive value, so they accept whatever the master accepted.
         case tolerated
-        /// A definition of these kinds could come out otherwise elsewhere: none runs while the session's value differs from the server's.
+        /// DDL of these kinds could give a different result on other nodes, so it is refused while the session's value differs from the
+        /// server's.
         case shapes(DefinitionKinds)
-        /// The node sets it back: under it the server loses rows.
+        /// The node resets the variable, because changing it can make the server lose rows.
         case overruled
-        /// Clients can't set it.
+        /// Clients cannot set the variable.
         case closed
     }
 
-    /// Nil for a variable that is not known.
+    /// Returns nil for an unknown variable.
     package static func effect(of name: String) -> Effect? {
         if let kinds = shaping[name] { return .shapes(kinds) }
         if name == uniqueChecks { return .overruled }
@@ -28,20 +29,20 @@ package enum SessionVariables {
         return harmless.contains(name) ? .harmless : nil
     }
 
-    /// The kinds of definition that the variable shapes.
+    /// Returns the kinds of DDL that the variable affects.
     package static func kinds(shapedBy name: String) -> DefinitionKinds { shaping[name] ?? [] }
 
-    /// Of these the node looks the values up that sessions begin with.
+    /// The variables whose server defaults the node queries.
     package static let watched: [String] = (shaping.keys + [uniqueChecks]).sorted()
 
-    /// With foreign key checks off besides, InnoDB fills an empty table by sorting rows in memory, and loses those of statements that end with a
-    /// duplicate, or pass over one: on the master, and not from the binlog.
+    /// With this and `foreign_key_checks` off, InnoDB bulk-loads an empty table by sorting rows in memory. It then loses the rows of
+    /// statements that fail on or skip a duplicate key: they are missing on the master, but present in the binlog.
     package static let uniqueChecks = "unique_checks"
 
-    /// What a CREATE TABLE without ENGINE takes, under both of its names.
+    /// The two names of the variable that selects the engine for a CREATE TABLE without ENGINE.
     package static let engines: Set<String> = ["default_storage_engine", "storage_engine"]
 
-    /// For the appliers' sessions: what the master let pass, they let pass; a directory that dynamic SQL in a routine named, they leave out.
+    /// Makes applier sessions accept whatever the master accepted, and ignore a directory that dynamic SQL in a routine specified.
     /// The heap size is a multiple of 1024, because a strict `sql_mode` makes rounding an error.
     package static let forAppliers =
         "SET SESSION innodb_strict_mode=0, max_heap_table_size=4294966272, sql_mode=CONCAT_WS(0x2c, @@SESSION.sql_mode, 0x4e4f5f4449525f494e5f435245415445)"
@@ -56,30 +57,30 @@ package enum SessionVariables {
         "innodb_ft_enable_stopword": tables, "innodb_ft_user_stopword_table": tables,
         "div_precision_increment": .alter, "default_week_format": .alter, "default_regex_flags": .alter, "block_encryption_mode": .alter,
         "mhnsw_default_distance": tables, "mhnsw_default_m": tables,
-        // What CHARACTER SET utf8 is, and how times become dates.
+        // `old_mode` controls the meaning of CHARACTER SET utf8 and the conversion of times to dates.
         "old_mode": tables, "alter_algorithm": .alter, "old_alter_table": .alter, "insert_id": .alter,
         "use_stat_tables": .analyze, "histogram_size": .analyze, "histogram_type": .analyze, "analyze_sample_percentage": .analyze,
         "analyze_max_length": .analyze, "max_session_mem_used": .analyze,
         "old_passwords": .accounts,
     ].mapValues { $0.union(.hidden) }
 
-    /// For the documentation.
+    /// Table rows for the generated documentation.
     static var shapingRows: [(name: String, shapes: String)] {
         shaping.keys.sorted().map { name in
             var kinds = kinds(shapedBy: name)
             if kinds.contains(.createWithEngine) { kinds.remove(.createWithoutEngine) }
-            let shapes = kindWords.filter { !kinds.isDisjoint(with: $0.0) }.map(\.1)
+            let shapes = kindLabels.filter { !kinds.isDisjoint(with: $0.0) }.map(\.1)
             return (name, shapes.joined(separator: ", "))
         }
     }
 
-    private static let kindWords: [(DefinitionKinds, String)] = [
+    private static let kindLabels: [(DefinitionKinds, String)] = [
         (.createWithEngine, "`CREATE TABLE`"), (.createWithoutEngine, "`CREATE TABLE` without `ENGINE`"),
         (.alter, "`ALTER TABLE`, `CREATE INDEX`, `DROP INDEX`, `OPTIMIZE`, `REPAIR`"), (.analyze, "`ANALYZE TABLE`"),
         (.accounts, "accounts and roles"),
     ]
 
-    private static let carried = words(
+    private static let carried = wordSet(
         """
         auto_increment_increment auto_increment_offset autocommit character_set_client character_set_connection character_set_database \
         character_set_server check_constraint_checks collation_connection collation_database collation_server character_set_collations \
@@ -87,7 +88,7 @@ package enum SessionVariables {
         timestamp
         """)
 
-    private static let harmless = words(
+    private static let harmless = wordSet(
         """
         aria_repair_threads aria_sort_buffer_size aria_stats_method big_tables bulk_insert_buffer_size character_set_filesystem \
         character_set_results column_compression_threshold column_compression_zlib_level column_compression_zlib_strategy \
@@ -118,10 +119,10 @@ package enum SessionVariables {
         log_slow_always_query_time max_tmp_session_space_usage mhnsw_ef_search new_mode redirect_url
         """)
 
-    private static func words(_ text: String) -> Set<String> { Set(text.split { $0 == " " || $0 == "\n" }.map(String.init)) }
+    private static func wordSet(_ text: String) -> Set<String> { Set(text.split { $0 == " " || $0 == "\n" }.map(String.init)) }
 
-    /// Variables of the whole server that shape definitions there, and not on the other nodes; a session has none of its own.
-    package static let shapingOfServer = words(
+    /// Global-only variables that affect DDL on the local server but not on the other nodes.
+    package static let shapingOfServer = wordSet(
         """
         aria_page_checksum innodb_default_row_format innodb_file_per_table innodb_compression_algorithm innodb_encrypt_tables \
         innodb_force_primary_key innodb_ft_server_stopword_table innodb_read_only_compressed innodb_stats_persistent \

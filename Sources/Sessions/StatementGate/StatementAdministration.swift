@@ -18,7 +18,7 @@ extension StatementParser {
         }
     }
 
-    /// The rest of a statement about accounts, in which `@` begins a host.
+    /// Parses the rest of an account statement, in which `@` introduces a host instead of a user variable.
     mutating func accounts() throws(Unsorted.Reason) {
         try noteAccounts(ownUnlessNamed: false)
         try noteAccountRepetition(setsDefaultRole: false)
@@ -27,7 +27,7 @@ extension StatementParser {
         result.facts = facts.union(.implicitlyCommits)
     }
 
-    /// Looks ahead, up to the statement's end, for the node's own accounts and for the one the statement runs as.
+    /// Looks ahead to the end of the statement for references to node-owned accounts and to the current account.
     mutating func noteAccounts(ownUnlessNamed: Bool) throws(Unsorted.Reason) {
         var ahead = self
         var isOwn = ownUnlessNamed
@@ -38,7 +38,7 @@ extension StatementParser {
                 let name = ahead.lexer.decoded(ahead.token).map(lowercased)
                 if name.starts(with: Self.nodeAccounts) { found(.breaksReplication) }
                 if ahead.token.kind == .word, name == Self.currentUser { isOwn = true }
-                if namesGrantees, name == Self.everybody { isOwn = true }
+                if namesGrantees, name == Self.publicRole { isOwn = true }
                 if ahead.token.kind == .word, Self.beforeGrantees.contains(name) { namesGrantees = true }
             }
             try ahead.advance()
@@ -48,16 +48,16 @@ extension StatementParser {
 
     private static let nodeAccounts = Array("ddbnode_".utf8)
     private static let currentUser = Array("current_user".utf8)
-    private static let everybody = Array("public".utf8)
+    private static let publicRole = Array("public".utf8)
     private static let beforeGrantees = [Array("to".utf8), Array("from".utf8)]
 
-    /// After START or STOP
+    /// Parses the rest of a START or STOP statement that controls replication.
     mutating func replicationThreads() throws(Unsorted.Reason) {
         guard try accept(anyOf: .slave, .slaves, .replica, .replicas, .all) else { throw .unexpectedWord }
         try rest(.breaksReplication)
     }
 
-    /// FLUSH options: MASTER and SLAVE among them reset replication, as does DELETE_DOMAIN_ID.
+    /// Parses FLUSH. Its MASTER, SLAVE and DELETE_DOMAIN_ID options reset replication.
     private mutating func flush() throws(Unsorted.Reason) {
         found(.serverAdministration, .implicitlyCommits)
         try advance()
@@ -66,14 +66,14 @@ extension StatementParser {
         try scanForReplication()
     }
 
-    /// FLUSH TABLES [names] [WITH READ LOCK | FOR EXPORT]: the locks stay with the session.
+    /// Parses FLUSH TABLES [names] [WITH READ LOCK | FOR EXPORT]. The session continues to hold the locks.
     private mutating func flushTables() throws(Unsorted.Reason) {
         try scan(to: .with, .for, orEnd: true)
         if !atEnd { result.facts.formUnion(.locksTables) }
         try scan()
     }
 
-    /// What BACKUP STAGE and BACKUP LOCK lock stays with the session.
+    /// Parses BACKUP. The session continues to hold the locks of BACKUP STAGE and BACKUP LOCK.
     private mutating func backup() throws(Unsorted.Reason) {
         try advance()
         var facts: SessionFacts = .implicitlyCommits
@@ -88,7 +88,7 @@ extension StatementParser {
         try rest(.serverAdministration, facts)
     }
 
-    /// RESET MASTER, RESET SLAVE, RESET QUERY CACHE: a list too
+    /// Parses RESET MASTER, RESET SLAVE, RESET QUERY CACHE, or a list of these options.
     private mutating func reset() throws(Unsorted.Reason) {
         try advance()
         guard at(.master) || at(.slave) || at(.replica) || at(.query) else { throw .unexpectedWord }
@@ -103,7 +103,7 @@ extension StatementParser {
         }
     }
 
-    /// KILL of the own connection is the session's business; of any other, the server's.
+    /// Parses KILL. Killing one's own connection is a session statement; killing any other is server administration.
     private mutating func kill() throws(Unsorted.Reason) {
         var start = token.range.upperBound
         try advance()

@@ -1,6 +1,6 @@
-/// Procedures, functions, triggers and events: a head, and a body whose statements all count.
+/// Parses procedures, functions, triggers and events. Every statement in the body contributes to the classification.
 extension StatementParser {
-    /// At PROCEDURE
+    /// Parses a procedure definition, starting at PROCEDURE.
     mutating func procedure() throws(Unsorted.Reason) {
         try advance()
         try acceptExistenceClause()
@@ -8,7 +8,7 @@ extension StatementParser {
         try routine()
     }
 
-    /// At FUNCTION or AGGREGATE. With SONAME it loads a library into the server.
+    /// Parses a function definition, starting at FUNCTION or AGGREGATE. With SONAME, the statement loads a library into the server.
     mutating func function() throws(Unsorted.Reason) {
         _ = try accept(.aggregate)
         try expect(.function)
@@ -20,7 +20,7 @@ extension StatementParser {
         }
     }
 
-    /// Parameters, what a function returns, characteristics, and the body
+    /// Parses a routine's parameters, return type, characteristics and body.
     private mutating func routine(returning: (inout StatementParser) throws(Unsorted.Reason) -> Void = { _ in }) throws(Unsorted.Reason) {
         let declaredBefore = locals.count
         try parameters()
@@ -52,7 +52,7 @@ extension StatementParser {
         try storedBody()
     }
 
-    /// At EVENT, of CREATE or ALTER: a schedule and options up to DO, which ALTER can leave out.
+    /// Parses CREATE or ALTER EVENT, starting at EVENT: the schedule and options, then the DO clause, which is optional in ALTER.
     mutating func event() throws(Unsorted.Reason) {
         found(.tableDefinition, .implicitlyCommits)
         try scan(to: .do, orEnd: true)
@@ -61,7 +61,7 @@ extension StatementParser {
 
     private mutating func storedBody() throws(Unsorted.Reason) { try stored { (parser) throws(Unsorted.Reason) in try parser.bodyStatement() } }
 
-    /// What a body does to a session, it does when it is called, not now.
+    /// Parses a stored body and discards its session effects, which occur when it is called, not when it is defined.
     mutating func stored(_ read: (inout StatementParser) throws(Unsorted.Reason) -> Void) throws(Unsorted.Reason) {
         let before = result
         let preparedBefore = preparedHere
@@ -81,7 +81,7 @@ extension StatementParser {
         found(.tableDefinition, .implicitlyCommits)
     }
 
-    /// A type's name and what can follow it.
+    /// Parses a data type and its attributes.
     mutating func type() throws(Unsorted.Reason) {
         try qualifiedName()
         // `TYPE OF t.a`, `ROW TYPE OF t`

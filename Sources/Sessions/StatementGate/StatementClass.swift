@@ -1,19 +1,19 @@
-/// What a statement does, as far as the roles differ about it.
+/// The categories of statement that the rules for master and slave distinguish.
 package enum StatementClass: Int, CaseIterable, Hashable, Sendable {
-    /// Reads, and leaves no trace.
+    /// A read without side effects.
     case read
-    /// Reads, but takes locks or moves a sequence on.
+    /// A read that takes locks or advances a sequence.
     case lockingRead
     case write
     case tableDefinition
-    /// Takes tables, views, columns, partitions or routines away.
+    /// Drops tables, views, columns, partitions or routines.
     case drop
     case databaseDefinition
     case accounts
     case transaction
-    /// Changes the session it runs in, and no data.
+    /// Changes session state but no data.
     case session
-    /// Would cut the node off from what it replicates.
+    /// Would break the node's replication.
     case breaksReplication
     case serverAdministration
     case serverFiles
@@ -22,7 +22,7 @@ package enum StatementClass: Int, CaseIterable, Hashable, Sendable {
 
     static let byRank = allCases.sorted { $0.rank < $1.rank }
 
-    /// The order in which one class of several names the whole: the higher, the more it can do.
+    /// The precedence among the classes of one text. A higher rank means that the statement can do more.
     package var rank: Int {
         switch self {
         case .read: 0
@@ -42,7 +42,7 @@ package enum StatementClass: Int, CaseIterable, Hashable, Sendable {
     }
 }
 
-/// The classes of all that was found in a text.
+/// The set of classes found in a text.
 @usableFromInline package struct StatementClasses: OptionSet, Hashable, Sendable {
     @usableFromInline package let rawValue: UInt16
 
@@ -57,7 +57,7 @@ package enum StatementClass: Int, CaseIterable, Hashable, Sendable {
     /// The members, in the order of the cases.
     package var all: [StatementClass] { StatementClass.allCases.filter { contains($0) } }
 
-    /// The member of the highest rank; `.read` for none.
+    /// The member with the highest rank, or `.read` if the set is empty.
     package var highest: StatementClass {
         if rawValue == 1 { return .read }
         return StatementClass.byRank.last { contains($0) } ?? .read

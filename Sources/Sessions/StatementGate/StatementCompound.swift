@@ -1,28 +1,28 @@
-/// Compound statements: every statement inside counts.
+/// Parses compound statements. Every nested statement contributes to the classification.
 extension StatementParser {
-    /// One at the top level, such as BEGIN NOT ATOMIC … END.
+    /// Parses a top-level compound statement, such as BEGIN NOT ATOMIC … END.
     mutating func compound() throws(Unsorted.Reason) {
         try body()
         if result.classes.isEmpty { found(.read) }
     }
 
-    /// The statement of a body or the compound statement itself.
+    /// Parses one statement, simple or compound, as a body.
     mutating func body() throws(Unsorted.Reason) { try inBody { (parser) throws(Unsorted.Reason) in try parser.bodyStatement() } }
 
-    /// Reads a body, whose statements may run in any order, or not at all.
+    /// Runs `read` in the context of a body, whose statements may execute in any order or not at all.
     mutating func inBody(_ read: (inout StatementParser) throws(Unsorted.Reason) -> Void) throws(Unsorted.Reason) {
         let (wasInBody, textsBefore, modeBefore, givenBefore) = (isInBody, readsTexts, result.facts.contains(.setsSQLMode), givenMode)
         (isInBody, readsTexts) = (true, (false, false))
         try read(&self)
-        // What dynamic SQL there says depends on what ran before it.
+        // If the body changes the lexical mode, the meaning of its dynamic SQL depends on the execution order.
         if readsTexts.any && result.facts.contains(.setsSQLMode) || readsTexts.foreign && result.facts.contains(.setsCharset) { joinOpaque() }
-        // It is set back at the body's end.
+        // The server restores sql_mode at the end of the body.
         if !modeBefore { result.facts.remove(.setsSQLMode) }
         givenMode = givenBefore
         (isInBody, readsTexts) = (wasInBody, (readsTexts.any || textsBefore.any, readsTexts.foreign || textsBefore.foreign))
     }
 
-    /// Reads what another statement holds, to a limited depth.
+    /// Runs `body` one nesting level deeper. Throws if that exceeds `nestingMax`.
     mutating func nested(_ body: (inout StatementParser) throws(Unsorted.Reason) -> Void) throws(Unsorted.Reason) {
         nesting += 1
         guard nesting <= Self.nestingMax else { throw .tooDeep }
@@ -30,7 +30,7 @@ extension StatementParser {
         nesting -= 1
     }
 
-    /// A statement as bodies have them, up to the semicolon after it. What it declares ends with it.
+    /// Parses one body statement up to its semicolon. Its declarations go out of scope afterwards.
     mutating func bodyStatement() throws(Unsorted.Reason) {
         let declaredBefore = locals.count
         try nested { (parser) throws(Unsorted.Reason) in try parser.unguardedBodyStatement() }
@@ -83,7 +83,7 @@ extension StatementParser {
         }
     }
 
-    /// `name:`, or in Oracle's mode `<<name>>`, any number of them.
+    /// Consumes a `name:` label or, in Oracle mode, any number of `<<name>>` labels.
     private mutating func acceptLabel() throws(Unsorted.Reason) -> Bool {
         guard !lexer.mode.oracle else {
             var labelled = false
@@ -102,7 +102,7 @@ extension StatementParser {
         return true
     }
 
-    /// Statements, each with its semicolon, up to one of the keywords.
+    /// Parses semicolon-terminated statements up to one of the keywords.
     mutating func statements(upTo keywords: Keyword...) throws(Unsorted.Reason) {
         while true {
             if let keyword = token.keyword, keywords.contains(keyword), try !isLabel() { return }
@@ -113,7 +113,7 @@ extension StatementParser {
 
     private func isLabel() throws(Unsorted.Reason) -> Bool { try following().isPunctuation(":") }
 
-    /// Moves over a keyword, an expression, and the keyword that ends it.
+    /// Consumes a keyword, an expression, and the keyword that ends the expression.
     private mutating func condition(upTo keyword: Keyword) throws(Unsorted.Reason) {
         try advance()
         try scan(to: keyword)

@@ -1,12 +1,12 @@
-/// What bodies declare: a variable of their own is no system variable, whatever it is called.
+/// Parses declarations in bodies. A local variable shadows a system variable of the same name.
 extension StatementParser {
-    /// At DECLARE: variables, conditions, cursors, handlers.
+    /// Parses DECLARE of variables, a condition, a cursor or a handler.
     mutating func declaration() throws(Unsorted.Reason) {
         try advance()
         try declared()
     }
 
-    /// What follows DECLARE, and what Oracle's mode has between DECLARE, IS or AS and BEGIN.
+    /// Parses one declaration: after DECLARE or, in Oracle mode, between DECLARE, IS or AS and BEGIN.
     mutating func declared() throws(Unsorted.Reason) {
         if at(.continue) || at(.exit) || at(.undo), try following().keyword == .handler { return try handler() }
         if lexer.mode.oracle, at(.cursor) { return try scan() }
@@ -15,7 +15,7 @@ extension StatementParser {
             names.append(asWritten(token))
             _ = try name()
         } while try accept(",")
-        // `SET` of a name that only a cursor or a condition has is that of a system variable.
+        // Cursor and condition names shadow nothing: `SET` of such a name sets the system variable.
         if !at(.cursor), !at(.condition), !at(.exception) { locals += names }
         try scan()
     }
@@ -29,7 +29,7 @@ extension StatementParser {
         try bodyStatement()
     }
 
-    /// SQLSTATE [VALUE] '…', SQLWARNING, NOT FOUND, SQLEXCEPTION, an error's number, a condition's name
+    /// SQLSTATE [VALUE] '…', SQLWARNING, NOT FOUND, SQLEXCEPTION, an error number or a condition name
     private mutating func handledCondition() throws(Unsorted.Reason) {
         if try accept(.sqlstate) {
             _ = try accept(.value)
@@ -44,7 +44,7 @@ extension StatementParser {
         }
     }
 
-    /// ( [IN | OUT | INOUT] name type, … ), and in Oracle's mode ( name [IN | OUT | IN OUT] type, … ); both may be left out there.
+    /// Parses an optional parameter list: ( [IN | OUT | INOUT] name type, … ) or, in Oracle mode, ( name [IN | OUT | IN OUT] type, … ).
     mutating func parameters() throws(Unsorted.Reason) {
         guard token.isPunctuation("(") else { return }
         var ahead = self
@@ -66,10 +66,10 @@ extension StatementParser {
 
     private static let directions = ["in", "out", "inout"].map { Array($0.utf8) }
 
-    /// In lower case.
+    /// Returns the token's unquoted content in lowercase.
     func asWritten(_ name: Token) -> [UInt8] { lexer.decoded(name).map(lowercased) }
 
-    /// Whether the token is a variable of a body around it, or a trigger's row.
+    /// Whether the token is a local variable of an enclosing body, or a trigger's NEW or OLD row.
     var isLocal: Bool {
         guard isInBody, token.isName else { return false }
         let name = asWritten(token)

@@ -81,7 +81,7 @@ extension StatementParser {
         }
     }
 
-    /// Its query runs later, in whoever's session reads it.
+    /// Parses a view. Its query's session effects are discarded, because the query runs later in the session that reads the view.
     private mutating func view() throws(Unsorted.Reason) {
         let facts = result.facts
         try rest(.tableDefinition)
@@ -105,7 +105,7 @@ extension StatementParser {
         }
     }
 
-    /// DROP is a reserved word: without quotes it can only be an action.
+    /// Parses ALTER TABLE. DROP is a reserved word, so an unquoted DROP is always an action.
     private mutating func alterTable() throws(Unsorted.Reason) {
         found(.tableDefinition, .implicitlyCommits)
         while !atEnd {
@@ -140,15 +140,15 @@ extension StatementParser {
         }
     }
 
-    /// ALTER or DROP of a database: without the server's own no node serves, and the nodes' own is theirs.
+    /// Parses ALTER or DROP DATABASE. `mysql` is protected because no node works without it, and `ddbnode` because the nodes own it.
     private mutating func existingDatabase() throws(Unsorted.Reason) {
         var ahead = self
         while !ahead.atEnd {
-            if ahead.token.isName, Self.notClients.contains(ahead.lexer.decoded(ahead.token).map(lowercased)) { found(.breaksReplication) }
+            if ahead.token.isName, Self.protectedDatabases.contains(ahead.lexer.decoded(ahead.token).map(lowercased)) { found(.breaksReplication) }
             try ahead.advance()
         }
         try rest(.databaseDefinition, .implicitlyCommits)
     }
 
-    private static let notClients = [Array("mysql".utf8), nodesDatabase]
+    private static let protectedDatabases = [Array("mysql".utf8), nodesDatabase]
 }

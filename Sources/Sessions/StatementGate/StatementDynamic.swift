@@ -1,4 +1,4 @@
-/// PREPARE, EXECUTE and DEALLOCATE: the text inside is read as a text of its own.
+/// Parses PREPARE, EXECUTE and DEALLOCATE. The embedded SQL is classified as a separate text.
 extension StatementParser {
     /// PREPARE name FROM text
     mutating func prepare() throws(Unsorted.Reason) {
@@ -10,7 +10,7 @@ extension StatementParser {
         var statement = try dynamicStatement(from: start, after: before)
         found(.session, .prepares)
         result.classes.formUnion(statement.classes)
-        // In a body it isn't known whether it runs: afterwards the name may still be what it was.
+        // A PREPARE in a body may not execute, so the name may still refer to the earlier statement.
         if isInBody, let earlier = preparedHere.statement(named: name) ?? prepared.statement(named: name) {
             statement.classes.formUnion(earlier.classes)
             statement.facts.formUnion(earlier.facts)
@@ -73,7 +73,7 @@ extension StatementParser {
         return classification
     }()
 
-    /// What the expression's text would do; opaque where the text isn't written out.
+    /// Classifies the SQL that the expression yields. The result is opaque unless the expression is a literal.
     private mutating func dynamicStatement(from start: Int, after before: Int) throws(Unsorted.Reason) -> Classification {
         var ahead = self
         let binary = try ahead.binaryText()
@@ -81,7 +81,7 @@ extension StatementParser {
         let literal: [UInt8]?
         if let binary { literal = binary } else { literal = try ahead.literalText() }
         if let text = literal, ahead.token.isEndOrUsing {
-            // The server converts it into the client's character set first, unless it is binary.
+            // Unless the literal is binary, the server first converts it to the client's character set.
             let isForeign = text.contains { $0 >= 0x80 }
             readsTexts = (true, readsTexts.foreign || isForeign)
             if let runMode, !isForeign || binary != nil || runMode.charset == .utf8 {
@@ -95,13 +95,13 @@ extension StatementParser {
         let facts = result.facts
         result.facts.remove(.callsFunction)
         try scan(to: .using, orEnd: true)
-        // The server takes none there, and the node would run it to learn the text.
+        // The server rejects a stored function here, but the node would call it when it evaluates the expression.
         if result.facts.contains(.callsFunction) { throw .functionGivesText }
         result.facts.formUnion(facts)
         return Self.opaque
     }
 
-    /// Behind the expression's last token.
+    /// Returns the offset just past the expression's last token.
     private func endOfExpression() throws(Unsorted.Reason) -> Int {
         var (ahead, end, open) = (lexer, token.range.upperBound, 0)
         var next = token
@@ -109,7 +109,7 @@ extension StatementParser {
             if next.isPunctuation("(") { open += 1 }
             if next.isPunctuation(")") { open -= 1 }
             end = next.range.upperBound
-            // A quote is not within what it quotes.
+            // A token's range excludes its closing quote.
             let isQuoted = [.string, .quotedName, .userVariable].contains(next.kind)
             if isQuoted, end < lexer.text.count, [0x22, 0x27, 0x60].contains(lexer.text[end]) { end += 1 }
             next = try ahead.next()
@@ -128,13 +128,13 @@ extension StatementParser {
         return inner
     }
 
-    /// Moves over bytes written as hexadecimal digits, which the server does not convert; nil for anything else, wherever that leaves it.
+    /// Consumes a hexadecimal literal, which the server does not convert. Otherwise returns nil and leaves the position undefined.
     private mutating func binaryText() throws(Unsorted.Reason) -> [UInt8]? {
         if token.kind == .word, String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self) == "_binary" { try advance() }
         return try hexadecimalText()
     }
 
-    /// Moves over literals that make a text: strings side by side, hexadecimal ones, CONCAT of them. Nil for anything else.
+    /// Consumes adjacent strings, a hexadecimal literal, or a CONCAT of these, and returns the text. Returns nil for anything else.
     private mutating func literalText() throws(Unsorted.Reason) -> [UInt8]? {
         if at(.concat), try following().isPunctuation("(") { return try concatenation() }
         return try literal()
@@ -156,7 +156,7 @@ extension StatementParser {
         return text
     }
 
-    /// Other introducers convert the text: `_ucs2 x'0044…'` says DROP.
+    /// The introducers that leave the text unchanged. Others convert it: `_ucs2 x'0044…'` can spell DROP.
     private static let introducers: Set<String> = ["n", "_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii", "_binary"]
 
     private mutating func concatenation() throws(Unsorted.Reason) -> [UInt8]? {

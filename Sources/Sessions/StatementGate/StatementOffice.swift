@@ -1,26 +1,27 @@
-/// Which statements stand for themselves, so that they may run with rights that clients' statements don't have.
+/// Recognizes standalone administrative statements, which may run with privileges that client statements lack.
 extension StatementParser {
-    /// At the text's first verb. A parenthesis could hold a query or call a function; where the grammar has literals in it, it is let be.
+    /// Call this at the text's first verb. A parenthesis could hold a subquery or function call, so it is allowed only where the grammar
+    /// requires literals.
     func officeAtVerb() throws(Unsorted.Reason) -> Classification.Office? {
         switch token.keyword {
-        case .create: try officeOfDefinition()
-        case .alter, .drop, .rename: try officeOfObject(following().keyword)
+        case .create: try adminScopeOfCreate()
+        case .alter, .drop, .rename: try adminScopeOfObject(following().keyword)
         case .grant, .revoke: .accounts
-        case .set: try officeOfSet()
+        case .set: try adminScopeOfSet()
         case .kill: hasParenthesis ? nil : .connections
         case .flush, .reset, .backup: hasParenthesis ? nil : .server
         default: nil
         }
     }
 
-    private func officeOfDefinition() throws(Unsorted.Reason) -> Classification.Office? {
+    private func adminScopeOfCreate() throws(Unsorted.Reason) -> Classification.Office? {
         var ahead = self
         try ahead.advance()
         if try ahead.accept(.or) { _ = try ahead.accept(.replace) }
-        return officeOfObject(ahead.token.keyword)
+        return adminScopeOfObject(ahead.token.keyword)
     }
 
-    private func officeOfObject(_ keyword: Keyword?) -> Classification.Office? {
+    private func adminScopeOfObject(_ keyword: Keyword?) -> Classification.Office? {
         switch keyword {
         case .server: .server
         case .user, .role: .accounts
@@ -28,8 +29,8 @@ extension StatementParser {
         }
     }
 
-    /// PASSWORD and DEFAULT ROLE take literals and names; what else a SET assigns is of another class.
-    private func officeOfSet() throws(Unsorted.Reason) -> Classification.Office? {
+    /// SET PASSWORD and SET DEFAULT ROLE accept only literals and names. Any other assignment in the same SET adds a different class.
+    private func adminScopeOfSet() throws(Unsorted.Reason) -> Classification.Office? {
         switch try following().keyword {
         case .password, .default: .accounts
         case .statement: nil
@@ -48,6 +49,6 @@ extension Classification.Office {
         }
     }
 
-    /// All that may be found in such a statement.
+    /// The only classes that such a statement may contain.
     var statementClasses: StatementClasses { StatementClasses(own) }
 }

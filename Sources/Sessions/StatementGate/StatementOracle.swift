@@ -1,4 +1,4 @@
-/// What PL/SQL has besides, in the sql_mode ORACLE: assignments, calls without CALL, declarations before BEGIN, packages.
+/// Parses the PL/SQL syntax of sql_mode ORACLE: assignments, calls without CALL, declarations before BEGIN, and packages.
 ///
 /// Source: https://mariadb.com/kb/en/sql_modeoracle/, and the server's grammar (`sql_yacc.yy`, `%ifdef ORACLE`).
 extension StatementParser {
@@ -14,7 +14,7 @@ extension StatementParser {
         return ahead.token.kind == .assign
     }
 
-    /// What is no variable of a body is a system variable's, as in SET.
+    /// Parses an assignment. As in SET, a target that is not a local variable is a system variable.
     mutating func oracleAssignment() throws(Unsorted.Reason) {
         if try accept(":") {
             guard isInBody else { throw .unexpectedWord }
@@ -25,7 +25,7 @@ extension StatementParser {
         try expectEnd()
     }
 
-    /// In bodies of Oracle's mode CALL can be left out.
+    /// Parses a procedure call without CALL, which Oracle mode allows in bodies.
     mutating func directCall() throws(Unsorted.Reason) {
         guard lexer.mode.oracle, isInBody, token.isName else { throw .unknownVerb }
         try qualifiedName()
@@ -34,7 +34,7 @@ extension StatementParser {
         try rest(.write, .callsRoutine)
     }
 
-    /// Declarations up to BEGIN, and the block
+    /// Parses the declarations before BEGIN, then the block.
     mutating func declaredBlock() throws(Unsorted.Reason) {
         while !at(.begin) {
             try declared()
@@ -43,7 +43,7 @@ extension StatementParser {
         try block()
     }
 
-    /// At PACKAGE: [BODY] name … {IS | AS} … END [name]. Outside of Oracle mode (MariaDB 11.4 and later) it has no IS or AS.
+    /// Parses PACKAGE [BODY] name … {IS | AS} … END [name]. Outside Oracle mode (MariaDB 11.4 and later) there is no IS or AS.
     mutating func package() throws(Unsorted.Reason) {
         try advance()
         let isBody = try accept(.body)
@@ -57,7 +57,7 @@ extension StatementParser {
         try stored { (parser) throws(Unsorted.Reason) in try parser.packageContent(isBody: isBody) }
     }
 
-    /// Declarations and routines, then the statements that initialize the package.
+    /// Parses declarations and routines, then the statements that initialize the package.
     private mutating func standardPackageContent(isBody: Bool) throws(Unsorted.Reason) {
         while at(.declare) || at(.procedure) || at(.function) {
             if at(.declare) { try declaration() } else { try packageRoutine(isBody: isBody) }
@@ -84,7 +84,7 @@ extension StatementParser {
         if token.isName { try qualifiedName() }
     }
 
-    /// A routine's head, and in a package's body what it does, unless that follows later.
+    /// Parses a routine's signature and, in a package body, its implementation unless this is a forward declaration.
     private mutating func packageRoutine(isBody: Bool) throws(Unsorted.Reason) {
         let declaredBefore = locals.count
         let isFunction = at(.function)

@@ -1,35 +1,35 @@
-/// Reads statements: the verb by MariaDB's grammar, the rest token by token for what matters wherever it stands.
+/// Parses each statement's verb by MariaDB's grammar, and scans the remaining tokens for constructs that matter in any position.
 ///
-/// What doesn't fit is an error, never a guess: a text is sorted only where all of its verbs were seen.
+/// The parser never guesses: unexpected syntax is an error, so a text is classified only if all of its verbs were recognized.
 struct StatementParser {
     var lexer: Lexer
-    /// The token to look at next.
+    /// The current token, not yet consumed.
     var token = Token()
     let prepared: PreparedStatements
-    /// What the text itself prepares.
+    /// The statements that this text itself prepares.
     var preparedHere = PreparedStatements()
     let reading: VersionReading
-    /// How many literals of dynamic SQL are around this text.
+    /// The number of dynamic SQL literals that enclose this text.
     let depth: Int
-    /// How many statements are around the token.
+    /// The number of statements that enclose the current token.
     var nesting = 0
-    /// In a compound statement or a body, whose statements may run in any order, or not at all.
+    /// Whether the parser is in a compound statement or body, whose statements may run in any order or not at all.
     var isInBody = false
-    /// The grant table, or a table of the nodes' own database.
+    /// Whether the text names the grant table or a table in the `ddbnode` database.
     var namesNodesOwn = false
-    /// How the server reads texts that it gets while this one runs; nil where that can't be told.
+    /// The lexical mode in which the server parses SQL submitted while this text runs, or nil if it is unknown.
     var runMode: LexicalMode?
-    /// A body is being read again, by another sql_mode than the statement around it.
+    /// Whether a body is being parsed a second time, under a different sql_mode than the enclosing statement.
     var isReadAgain = false
-    /// The names in the sql_mode that the text itself gives what it runs; nil: it has the session's.
+    /// The sql_mode flags that the text itself sets for its statements, or nil if the session's sql_mode applies.
     var givenMode: [String]?
-    /// Texts of dynamic SQL were read here; and such as are not ASCII alone.
+    /// Whether any dynamic SQL literal was parsed, and whether any contained non-ASCII bytes.
     var readsTexts = (any: false, foreign: false)
-    /// Variables of the bodies around the token, in lower case.
+    /// The lowercase names of the local variables in scope.
     var locals: [[UInt8]] = []
-    /// DO and SET have nothing but expressions.
+    /// Set for DO and SET, which contain only expressions, so a name before a parenthesis is always a function call.
     var callsAreCalls = false
-    /// A dot stands before the token: it names a member of something.
+    /// Whether a dot precedes the token, which makes it part of a qualified name.
     private(set) var isAfterDot = false
     var result = Classification()
 
@@ -43,7 +43,7 @@ struct StatementParser {
         self.depth = depth
     }
 
-    /// The whole text: statements between semicolons.
+    /// Parses the whole text, a sequence of statements separated by semicolons.
     mutating func text() throws(Unsorted.Reason) -> Classification {
         try advance()
         while true {
@@ -57,11 +57,11 @@ struct StatementParser {
         }
         if result.statementCount == 0 {
             guard lexer.hasPassedComment else { throw .empty }
-            // The server answers a comment as a statement that did nothing.
+            // The server treats a text with only comments as a statement that does nothing.
             result.statementCount = 1
             found(.read)
         }
-        // Elsewhere a parenthesis may begin a list of columns, and it matters to nobody.
+        // Outside queries, DO and SET, a parenthesis may start a column list, and the fact is not needed.
         if !callsAreCalls, !result.classes.isSubset(of: Self.queries) { result.facts.subtract(.callsFunction) }
         if namesNodesOwn, !result.classes.isDisjoint(with: Self.changing) { found(.breaksReplication) }
         if result.statementCount > 1 {
@@ -71,13 +71,13 @@ struct StatementParser {
         return result
     }
 
-    /// What follows a change of sql_mode or character set would be read by other rules than this reading's.
+    /// Refuses a text that changes sql_mode or the character set, because the server would parse the rest under different rules.
     private func refuseLexicalChange() throws(Unsorted.Reason) {
         if result.facts.contains(.setsSQLMode) { throw .sqlModeInSameText }
         if result.facts.contains(.setsCharset), lexer.text.contains(where: { $0 >= 0x80 }) { throw .charsetInSameText }
     }
 
-    // MARK: Moving
+    // MARK: Consuming tokens
 
     @inline(__always)
     mutating func advance() throws(Unsorted.Reason) {
@@ -87,7 +87,7 @@ struct StatementParser {
         if token.isName, token.range.count == Self.nodesDatabase.count { try noteDatabase() }
     }
 
-    /// FNV-1a over the tokens' bytes, a literal as one byte. Source: http://www.isthe.com/chongo/tech/comp/fnv/
+    /// Hashes the token with FNV-1a, counting a literal as one byte. Source: http://www.isthe.com/chongo/tech/comp/fnv/
     @inline(__always)
     private mutating func mixIntoShape() {
         var shape = result.shape
@@ -98,20 +98,20 @@ struct StatementParser {
             for byte in lexer.text[token.range] { shape = (shape ^ UInt64(byte)) &* Self.shapePrime }
             if token.range.count == Self.grantTable.count { noteGrantTable() }
             if token.range.count == 16 || token.range.count == 17 { noteVariableTable() }
-            // Where one name ends and the next begins.
+            // Hash a separator between consecutive names.
             shape = (shape ^ 2) &* Self.shapePrime
         }
         result.shape = shape
     }
 
-    /// The accounts of all nodes are rows of this table.
+    /// The table that stores the accounts of all nodes.
     private static let grantTable = Array("global_priv".utf8)
 
     private mutating func noteGrantTable() {
         if lexer.text[token.range].lazy.map(lowercased).elementsEqual(Self.grantTable) { namesNodesOwn = true }
     }
 
-    /// Their names have 16 or 17 bytes.
+    /// Each of these names is 16 or 17 bytes long.
     private static let variableTables = ["global_variables", "session_variables", "system_variables"].map { Array($0.utf8) }
 
     private mutating func noteVariableTable() {
@@ -119,7 +119,7 @@ struct StatementParser {
         if Self.variableTables.contains(where: { name.elementsEqual($0) }) { result.facts.formUnion(.listsVariables) }
     }
 
-    /// Where ids and epochs are kept.
+    /// The database that stores node IDs and epochs.
     static let nodesDatabase = Array("ddbnode".utf8)
 
     private mutating func noteDatabase() throws(Unsorted.Reason) {
@@ -140,19 +140,19 @@ struct StatementParser {
         return try ahead.next()
     }
 
-    /// At a semicolon or the text's end.
+    /// Whether the current token is a semicolon or the end of the text.
     var atEnd: Bool { token.kind == .end || token.isPunctuation(";") }
 
     func at(_ keyword: Keyword) -> Bool { token.keyword == keyword }
 
-    /// Moves over the keyword if it is there.
+    /// Consumes the current token if it is the keyword.
     mutating func accept(_ keyword: Keyword) throws(Unsorted.Reason) -> Bool {
         guard at(keyword) else { return false }
         try advance()
         return true
     }
 
-    /// Moves over the first of the keywords that is there.
+    /// Consumes the current token if it is one of the keywords.
     mutating func accept(anyOf keywords: Keyword...) throws(Unsorted.Reason) -> Bool {
         guard let keyword = token.keyword, keywords.contains(keyword) else { return false }
         try advance()
@@ -177,7 +177,7 @@ struct StatementParser {
         guard atEnd else { throw .unexpectedWord }
     }
 
-    /// Moves over one name and returns what it spells.
+    /// Consumes one identifier and returns it without quotes.
     mutating func name() throws(Unsorted.Reason) -> [UInt8] {
         guard token.isName else { throw .unexpectedWord }
         let spelled = token.kind == .quotedName ? lexer.decoded(token) : Array(lexer.text[token.range])
@@ -185,14 +185,14 @@ struct StatementParser {
         return spelled
     }
 
-    /// A name that MariaDB compares by a collation: only in ASCII is it sure which names are the same.
+    /// Consumes an identifier that MariaDB compares by collation. Only ASCII is accepted, because equality is otherwise uncertain.
     mutating func asciiName() throws(Unsorted.Reason) -> [UInt8] {
         let spelled = try name()
         guard spelled.allSatisfy({ $0 < 0x80 }) else { throw .strayCharacter }
         return spelled
     }
 
-    /// Moves over `name` or `name.name`, …
+    /// Consumes `name`, `name.name` and so on.
     mutating func qualifiedName() throws(Unsorted.Reason) {
         _ = try name()
         while try accept(".") { _ = try name() }
@@ -205,14 +205,14 @@ struct StatementParser {
         try expect(.exists)
     }
 
-    // MARK: Findings
+    // MARK: Recording results
 
     mutating func found(_ statementClass: StatementClass, _ facts: SessionFacts = []) {
         result.classes.insert(statementClass)
         result.facts.formUnion(facts)
     }
 
-    /// The rest of a statement with nothing more to be seen by grammar.
+    /// Records the class and facts, then scans the rest of the statement without following its grammar.
     mutating func rest(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(Unsorted.Reason) {
         found(statementClass, facts)
         try scan()

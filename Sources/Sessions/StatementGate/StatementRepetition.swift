@@ -1,6 +1,6 @@
-/// What definitions take from their session, their server or chance.
+/// Finds the dependencies of DDL on the session, the server and nondeterministic values.
 extension StatementParser {
-    /// Looks ahead, up to the statement's end.
+    /// Analyzes the DDL statement by looking ahead to its end, without consuming tokens.
     mutating func noteRepetition(of keyword: Keyword) throws(Unsorted.Reason) {
         var tokens = DefinitionTokens()
         var ahead = self
@@ -42,7 +42,7 @@ extension StatementParser {
         let isTemporary = tokens.word(index) == "temporary"
         if isTemporary { index += 1 }
         switch tokens.word(index) {
-        case "table" where !isTemporary: noteCreateTable(tokens, from: Self.behindExistence(tokens, index + 1))
+        case "table" where !isTemporary: noteCreateTable(tokens, from: Self.indexAfterExistenceClause(tokens, index + 1))
         case "sequence" where !isTemporary: repeats(tokens.engines(in: tokens.all).isEmpty ? .createWithoutEngine : .createWithEngine)
         case "database" where replaces, "schema" where replaces:
             guard let name = tokens.table(at: index + 1)?.table else { return }
@@ -69,7 +69,7 @@ extension StatementParser {
         "index", "event", "view", "procedure", "function", "trigger", "database", "schema", "server", "package",
     ]
 
-    private static func behindExistence(_ tokens: DefinitionTokens, _ index: Int) -> Int {
+    private static func indexAfterExistenceClause(_ tokens: DefinitionTokens, _ index: Int) -> Int {
         if tokens.words("if", "not", "exists", at: index) { return index + 3 }
         return tokens.words("if", "exists", at: index) ? index + 2 : index
     }
@@ -84,7 +84,7 @@ extension StatementParser {
             elements = tokens.items(in: name.next + 1..<max(name.next + 1, end - 1))
             rest = end..<rest.upperBound
         }
-        let query = tokens.outside(rest).first { Self.queries.contains(tokens.word($0)) } ?? beginOfNestedQuery(tokens, rest)
+        let query = tokens.outside(rest).first { Self.queries.contains(tokens.word($0)) } ?? startOfNestedQuery(tokens, rest)
         let options = rest.lowerBound..<(query ?? rest.upperBound)
         let engines = tokens.engines(in: options)
         if engines.isEmpty, !isInBody, depth == 0 { result.repetition.engineAt = tokens.pieces[rest.lowerBound - 1].end }
@@ -98,28 +98,31 @@ extension StatementParser {
         if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) { found(.keylessSpatial) }
     }
 
-    /// The server writes the definition itself: as the session's sql_mode has it, or the one that the text gives.
+    /// The kinds for CREATE TABLE … SELECT. The server generates its logged definition under the session's sql_mode, or the one that the
+    /// text sets.
     private var fromQuery: DefinitionKinds {
         guard let givenMode else { return .createFromQuery }
         return TerseMode.ofTables.isDisjoint(with: givenMode) ? [] : .tersely
     }
 
-    /// CREATE TABLE … (SELECT …) behind options.
-    private func beginOfNestedQuery(_ tokens: DefinitionTokens, _ rest: Range<Int>) -> Int? {
+    /// Finds a parenthesized query after the table options: CREATE TABLE … (SELECT …).
+    private func startOfNestedQuery(_ tokens: DefinitionTokens, _ rest: Range<Int>) -> Int? {
         rest.first { tokens.isCharacter($0, "(") && Self.queries.contains(tokens.word($0 + 1)) }
     }
 
     private static let queries: Set<String> = ["select", "values", "with"]
 
-    /// In CREATE and ALTER.
+    /// Checks the table options that CREATE and ALTER have in common.
     private mutating func noteTable(_ tokens: DefinitionTokens, _ engines: [String]) {
         if tokens.namesDirectory { found(.directory) }
-        if engines.contains(where: Self.outsideEngines.contains) { found(.outsideEngine) }
+        if engines.contains(where: Self.externalEngines.contains) { found(.outsideEngine) }
     }
 
-    private static let outsideEngines: Set<String> = ["connect", "federated", "federatedx", "s3", "spider", "sphinx", "odbc", "cassandra", "oqgraph"]
+    private static let externalEngines: Set<String> = [
+        "connect", "federated", "federatedx", "s3", "spider", "sphinx", "odbc", "cassandra", "oqgraph",
+    ]
 
-    /// An element of a table that is or has a PRIMARY or UNIQUE key.
+    /// Whether the table element is or declares a PRIMARY or UNIQUE key.
     private func hasUniqueKey(_ tokens: DefinitionTokens, _ element: Range<Int>) -> Bool {
         let first = tokens.word(element.lowerBound)
         if tokens.has(["primary", "unique"], in: element) { return true }
@@ -164,7 +167,7 @@ extension StatementParser {
     private mutating func noteRename(_ tokens: DefinitionTokens) {
         guard tokens.pieces.count > 2 else { return }
         for item in tokens.items(in: 2..<tokens.pieces.count) {
-            guard let table = tokens.table(at: Self.behindExistence(tokens, item.lowerBound)) else { continue }
+            guard let table = tokens.table(at: Self.indexAfterExistenceClause(tokens, item.lowerBound)) else { continue }
             look(table, .isPermanent, else: .renamedTemporaryTable)
         }
     }
@@ -181,7 +184,7 @@ extension StatementParser {
             repeats(.stored)
             return noteSchedule(tokens)
         }
-        guard tokens.word(object) == "table", let table = tokens.table(at: Self.behindExistence(tokens, object + 1)) else { return }
+        guard tokens.word(object) == "table", let table = tokens.table(at: Self.indexAfterExistenceClause(tokens, object + 1)) else { return }
         repeats(.alter)
         let changes = AlterTable(tokens, from: table.next)
         noteTable(tokens, changes.engines)

@@ -1,24 +1,24 @@
-/// Reading expressions and clauses token by token.
+/// Scans expressions and clauses token by token.
 extension StatementParser {
-    /// Moves to the statement's end, with everything noted that matters in any place.
+    /// Scans to the end of the statement and records every construct that matters in any position.
     mutating func scan() throws(Unsorted.Reason) {
         try scan { _ in false }
         try expectEnd()
     }
 
-    /// Moves to the first of the keywords that is outside parentheses and CASE … END; the statement's end is an error unless it may
-    /// end there.
+    /// Scans to the first of the keywords outside parentheses and CASE … END. Reaching the end of the statement is an error unless `orEnd`
+    /// is set.
     mutating func scan(to keywords: Keyword..., orEnd: Bool = false) throws(Unsorted.Reason) {
         try scan { token in token.keyword.map(keywords.contains) ?? false }
         guard !atEnd || orEnd else { throw .unexpectedWord }
     }
 
-    /// Moves to a comma outside parentheses, or to the keyword, or to the end.
+    /// Scans to a comma outside parentheses, the keyword, or the end of the statement.
     mutating func scanToComma(or keyword: Keyword? = nil) throws(Unsorted.Reason) {
         try scan { token in token.isPunctuation(",") || (keyword != nil && token.keyword == keyword) }
     }
 
-    /// At `(`: moves behind the parenthesis that closes it.
+    /// Scans from the current `(` past its matching `)`.
     mutating func scanParentheses() throws(Unsorted.Reason) {
         var open = 0
         repeat {
@@ -49,7 +49,7 @@ extension StatementParser {
         guard open == 0 else { throw .unbalancedParentheses }
     }
 
-    /// Notes what the token means with those after it, and moves on.
+    /// Records the effects of the construct that starts at the current token, and consumes the token.
     private mutating func note() throws(Unsorted.Reason) {
         switch token.kind {
         case .word:
@@ -101,7 +101,7 @@ extension StatementParser {
         }
     }
 
-    /// After INTO
+    /// Records the target that follows INTO.
     private mutating func noteTarget() throws(Unsorted.Reason) {
         if at(.outfile) { found(.serverFiles) }
         if at(.dumpfile), try following().kind == .string { found(.serverFiles) }
@@ -113,7 +113,7 @@ extension StatementParser {
         }
     }
 
-    /// A quoted name, or one after a dot, calls a function too: `` `load_file`(…) ``, `mariadb_schema.load_file(…)`.
+    /// A quoted or qualified name can also call a function: `` `load_file`(…) ``, `mariadb_schema.load_file(…)`.
     private mutating func noteMember() throws(Unsorted.Reason) {
         let (range, isMember) = (token.range, isAfterDot || token.kind == .quotedName)
         try advance()
@@ -121,12 +121,12 @@ extension StatementParser {
         if token.isPunctuation("(") { noteCallee(range, isMember: isMember) }
         guard let keyword = KeywordTable.shared.keyword(UnsafeRawBufferPointer(rebasing: lexer.text[range])) else { return }
         if token.isPunctuation("(") { return noteCall(keyword) }
-        // As Oracle has it: `s.nextval`, `s.currval`.
+        // Oracle syntax: `s.nextval`, `s.currval`.
         if keyword == .nextval { noteCall(.nextval) }
         if keyword == .currval { noteCall(.lastval) }
     }
 
-    /// A name in quotes, or one of a database, is a stored function's, whatever it spells.
+    /// A quoted or qualified name counts as a stored function, even if it spells a built-in one.
     private mutating func noteCallee(_ name: Range<Int>, isMember: Bool) {
         if isMember || !PureFunction.isNamed(UnsafeRawBufferPointer(rebasing: lexer.text[name])) { result.facts.formUnion(.callsFunction) }
     }
@@ -146,7 +146,7 @@ extension StatementParser {
         }
     }
 
-    /// After `@@`
+    /// Records the system variable that follows `@@`.
     private mutating func noteSystemVariable() throws(Unsorted.Reason) {
         let start = token.range.lowerBound - (token.kind == .quotedName ? 1 : 0) - "@@".utf8.count
         var last = self
@@ -171,11 +171,11 @@ extension StatementParser {
         }
     }
 
-    /// Moves over `name` or `name.name.name` of a system variable; the parts in lower case.
+    /// Consumes a system variable's `name` or `name.name.name` and returns the parts in lowercase.
     mutating func variableName() throws(Unsorted.Reason) -> [String] {
         var parts: [String] = []
         repeat {
-            // `@@'m2'.slave_x`: a connection to a master can be named so.
+            // A string can name a master connection, as in `@@'m2'.slave_x`.
             if token.kind == .string {
                 parts.append(String(decoding: asWritten(token), as: UTF8.self))
                 try advance()

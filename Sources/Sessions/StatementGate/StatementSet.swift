@@ -1,4 +1,4 @@
-/// SET, which changes variables of the session, its bodies or the server, but also characters, accounts and roles.
+/// Parses SET, which changes session, local and global variables as well as character sets, passwords and roles.
 extension StatementParser {
     mutating func set() throws(Unsorted.Reason) {
         try advance()
@@ -25,7 +25,8 @@ extension StatementParser {
         (runMode, givenMode) = (modeBefore, givenBefore)
     }
 
-    /// The statement itself is read as the session is, but a body that it stores is read again whenever it is used: as the variables are that it was set for.
+    /// Parses a stored body again. The statement itself is parsed in the session's mode, but each later use parses the body in the SET
+    /// STATEMENT mode.
     private mutating func readStored(from start: StatementParser) throws(Unsorted.Reason) {
         guard let runMode else { throw .sqlModeInSameText }
         var again = start
@@ -60,9 +61,9 @@ extension StatementParser {
         if global { found(.serverAdministration) } else { foundTransaction(.setCharacteristics) }
     }
 
-    /// One of a SET's list: `name = value`, but also NAMES, CHARACTER SET, PASSWORD and ROLE.
+    /// Parses one item of a SET list: `name = value`, NAMES, CHARACTER SET, PASSWORD or ROLE.
     private mutating func assignment(_ scope: inout Scope, endingAt keyword: Keyword? = nil) throws(Unsorted.Reason) {
-        // SET STATEMENT knows system variables alone.
+        // SET STATEMENT accepts only system variables.
         if keyword == nil, scope == .unnamed, isLocal, !at(.names), !at(.password) { return try localAssignment() }
         switch token.keyword {
         case .names:
@@ -83,21 +84,21 @@ extension StatementParser {
         }
     }
 
-    /// Of a variable that a body declares, which is nobody else's.
+    /// Parses an assignment to a local variable, which has no effect outside the body.
     private mutating func localAssignment() throws(Unsorted.Reason) {
         try qualifiedName()
         try assignmentSign()
         try scanToComma()
     }
 
-    /// As Oracle's mode has it without SET: of a variable, never of NAMES or PASSWORD.
+    /// Parses an Oracle-mode assignment without SET. The target is always a variable, never NAMES or PASSWORD.
     mutating func variableAssignment() throws(Unsorted.Reason) {
         if isLocal { return try localAssignment() }
         var scope = Scope.unnamed
         try systemVariable(&scope, endingAt: nil)
     }
 
-    /// PASSWORD [FOR account] = value, DEFAULT ROLE name [FOR account]: `@` begins a host here.
+    /// Parses PASSWORD [FOR account] = value or DEFAULT ROLE name [FOR account]. Here `@` introduces a host.
     private mutating func accountSetting() throws(Unsorted.Reason) {
         try noteAccountRepetition(setsDefaultRole: at(.default))
         try noteAccounts(ownUnlessNamed: true)
@@ -114,7 +115,8 @@ extension StatementParser {
         try scanToComma()
     }
 
-    /// The word GLOBAL, SESSION or LOCAL holds for the names after it too; `@@global.` and its like hold for their own name.
+    /// The keywords GLOBAL, SESSION and LOCAL also apply to later names in the list. A prefix such as `@@global.` applies only to its own
+    /// name.
     private mutating func systemVariable(_ scope: inout Scope, endingAt keyword: Keyword?) throws(Unsorted.Reason) {
         if at(.global) || at(.session) || at(.local), try following().kind != .assign {
             scope = at(.global) ? .global : .session
@@ -135,16 +137,16 @@ extension StatementParser {
             guard depth == 0 else { throw .untoldVariable }
             result.untold.append(place)
         }
-        // It exists for the whole server only.
+        // This variable is global only.
         if name.last == "event_scheduler" { global = true }
         try assignmentSign()
         try value(of: name, global: global, endingAt: keyword)
-        // A variable set for one statement is set back after it.
+        // A variable set for one statement is restored afterwards.
         if keyword == nil, !global { found(.session, .setsSessionVariable) }
         if global { found(.serverAdministration) }
     }
 
-    /// The value, with what it and the variable mean together.
+    /// Parses the value and records the effects of assigning it to the variable.
     private mutating func value(of name: [String], global: Bool, endingAt keyword: Keyword?) throws(Unsorted.Reason) {
         let literal = try literalValue(endingAt: keyword)
         if let variable = name.last { noteSetting(variable, literal, global: global, isForStatement: keyword != nil) }
@@ -165,20 +167,21 @@ extension StatementParser {
         }
     }
 
-    /// The value's spelling in lower case where it is one word, string or number; it is not moved over. A body's variable may hold anything.
+    /// Returns the lowercase value if it is a single word, string or number, without consuming it. Returns nil for a local variable, which
+    /// may hold anything.
     private func literalValue(endingAt keyword: Keyword?) throws(Unsorted.Reason) -> String? {
         if isLocal { return nil }
         guard token.isName || token.kind == .string || token.kind == .number, try isWholeValue(endingAt: keyword) else { return nil }
         return String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)
     }
 
-    /// Whether the token is all there is of a value.
+    /// Whether the value consists of the current token alone.
     private func isWholeValue(endingAt keyword: Keyword?) throws(Unsorted.Reason) -> Bool {
         let next = try following()
         return next.kind == .end || next.isPunctuation(";") || next.isPunctuation(",") || (keyword != nil && next.keyword == keyword)
     }
 
-    /// After NAMES, CHARACTER SET or CHARSET: a name or DEFAULT
+    /// Parses the name or DEFAULT that follows NAMES, CHARACTER SET or CHARSET.
     private mutating func characterSet() throws(Unsorted.Reason) {
         guard token.isName || token.kind == .string else { throw .unexpectedWord }
         try noteCharset(at(.default) ? nil : String(decoding: asWritten(token), as: UTF8.self))
@@ -190,20 +193,20 @@ extension StatementParser {
         found(.session, .setsSessionVariable)
     }
 
-    /// Nil: not written out.
+    /// Records a change of character set. The name is nil if it is not a literal.
     private mutating func noteCharset(_ name: String?) throws(Unsorted.Reason) {
         let charset = name.flatMap(ClientCharset.init(name:))
         if charset == .unreadable { throw .characterSet }
         if charset != lexer.mode.charset { result.facts.formUnion(.setsCharset) }
     }
 
-    /// How the server reads texts from now on, or those that the statement has it run; nil: not written out.
+    /// Records a change of sql_mode for the session or for one statement. The value is nil if it is not a literal.
     private mutating func noteMode(_ value: String?, isForStatement: Bool) {
         let isNamed = value?.utf8.allSatisfy { isWordByte($0) || $0 == 0x2C } ?? false
         let isNumber = value?.utf8.first.map(isDigit) ?? false
         let mode = isNamed && !isNumber && value != "default" ? value.map { LexicalMode(sqlMode: $0, charset: lexer.mode.charset) } : nil
         if isForStatement { runMode = mode } else if mode != lexer.mode { result.facts.formUnion(.setsSQLMode) }
-        // In a body `SET sql_mode=@before` sets it back.
+        // In a body, a non-literal such as `SET sql_mode=@before` is assumed to restore the mode.
         if isForStatement || isInBody && mode != nil {
             givenMode = mode == nil ? Self.unknownMode : value?.uppercased().split(separator: ",").map(String.init)
         }

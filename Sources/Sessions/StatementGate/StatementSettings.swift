@@ -1,6 +1,6 @@
-/// Settings, calls and targets that matter to what other nodes make of definitions and rows.
+/// Finds the settings, calls and target tables that affect how other nodes apply DDL and rows.
 extension StatementParser {
-    /// A SET of the system variable, with the value's spelling where it is written out.
+    /// Records a SET of a system variable. The value is nil if it is not a literal.
     mutating func noteSetting(_ name: String, _ value: String?, global: Bool, isForStatement: Bool) {
         let place: Repetition.Setting.Place = global ? .server : isForStatement ? .statement : isInBody ? .body : .session
         switch SessionVariables.effect(of: name) {
@@ -13,10 +13,10 @@ extension StatementParser {
         result.repetition.formUnion(found)
     }
 
-    /// What a part of the text repeats, or a prepared or dynamic one.
+    /// Merges the determinism analysis of a nested, prepared or dynamic statement.
     mutating func joinRepetition(_ inner: Repetition) { result.repetition.formUnion(isInBody ? inner.unseen() : inner) }
 
-    /// At INSERT, REPLACE, UPDATE or DELETE: every node keeps some tables for itself, and would not find the rows.
+    /// Checks an INSERT, REPLACE, UPDATE or DELETE for tables that each node maintains locally, whose rows other nodes would not find.
     mutating func noteOwnTables() throws(Unsorted.Reason) {
         var ahead = self
         for _ in 0..<Self.targetTokensMax {
@@ -30,11 +30,11 @@ extension StatementParser {
         }
     }
 
-    /// A table that is looked for in a definition's tokens; what it holds is where a replica goes on.
+    /// The table that stores the position from which a replica resumes. DDL is also checked for this name.
     static let positions = "gtid_slave_pos"
     private static let targetTokensMax = 64
 
-    /// At a statement about accounts.
+    /// Analyzes the determinism of an account statement.
     mutating func noteAccountRepetition(setsDefaultRole: Bool) throws(Unsorted.Reason) {
         repeats(.accounts)
         var ahead = self

@@ -30,7 +30,7 @@ extension StatementParser {
 
     mutating func foundTransaction(_ verb: TransactionVerb) {
         guard !isInBody else {
-            // A session can't follow a transaction through a body's branches: the whole belongs where it may write.
+            // The session cannot track a transaction through a body's branches, so the whole body is classified as a write.
             result.classes.insert(.write)
             return found(.transaction)
         }
@@ -38,7 +38,7 @@ extension StatementParser {
         found(.transaction)
     }
 
-    /// BEGIN [WORK], or BEGIN NOT ATOMIC, a compound statement, as BEGIN always is in Oracle's mode
+    /// Parses BEGIN [WORK] or a compound statement: BEGIN NOT ATOMIC, or any BEGIN in Oracle mode.
     private mutating func begin() throws(Unsorted.Reason) {
         if lexer.mode.oracle { return try compound() }
         if try following().keyword == .not { return try compound() }
@@ -67,7 +67,7 @@ extension StatementParser {
         try end(with: .begin(readOnly: readOnly))
     }
 
-    /// [WORK] [AND [NO] CHAIN] [[NO] RELEASE]; true where the transaction is chained.
+    /// Parses [WORK] [AND [NO] CHAIN] [[NO] RELEASE]. Returns true if the transaction is chained.
     private mutating func completion() throws(Unsorted.Reason) -> Bool {
         _ = try accept(.work)
         var chain = false

@@ -1,5 +1,5 @@
 extension StatementParser {
-    /// One statement, from its first token to its end, which is left to the caller.
+    /// Parses one statement. The caller consumes the terminator.
     mutating func statement() throws(Unsorted.Reason) {
         if token.isPunctuation("(") { return try rest(.read) }
         if lexer.mode.oracle, try isAssignment() { return try oracleAssignment() }
@@ -11,7 +11,7 @@ extension StatementParser {
         case .create, .alter:
             let advanced = result.facts.contains(.advancesSequence)
             try definition(keyword)
-            // A column's default advances nothing yet.
+            // Defining a column default does not advance the sequence.
             if !advanced { result.facts.remove(.advancesSequence) }
         case .drop, .rename, .truncate, .optimize, .repair, .analyze, .check, .checksum:
             try definition(keyword)
@@ -53,7 +53,7 @@ extension StatementParser {
         }
     }
 
-    /// SHOW anything
+    /// Parses any SHOW statement.
     private mutating func show() throws(Unsorted.Reason) {
         try advance()
         if try accept(.count) { try scanParentheses() }
@@ -81,7 +81,7 @@ extension StatementParser {
         try query()
     }
 
-    /// What WITH, EXPLAIN and ANALYZE take.
+    /// Parses the statement that follows WITH, EXPLAIN or ANALYZE.
     private mutating func query() throws(Unsorted.Reason) {
         guard beginsQuery else { throw .unexpectedWord }
         try statement()
@@ -120,7 +120,7 @@ extension StatementParser {
         try advance()
     }
 
-    /// ANALYZE TABLE, or ANALYZE [FORMAT = JSON] statement, which runs it
+    /// Parses ANALYZE TABLE or ANALYZE [FORMAT = JSON] statement. The latter executes the statement.
     mutating func analyze() throws(Unsorted.Reason) {
         try advance()
         if at(.table) || at(.tables) || at(.local) || at(.noWriteToBinlog) { return try rest(.tableDefinition, .implicitlyCommits) }
@@ -147,7 +147,7 @@ extension StatementParser {
             result.loadsClientFile = !result.classes.contains(.serverFiles)
             found(.serverFiles)
         }
-        // A row's fields may go to user variables, which keep the last one.
+        // Fields can be loaded into user variables, which retain the values of the last row.
         if result.facts.contains(.readsUserVariable) { result.facts.formUnion(.assignsUserVariable) }
     }
 }

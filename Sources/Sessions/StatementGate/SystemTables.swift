@@ -12,7 +12,7 @@ package enum SystemTables {
     /// Administrators truncate these, so only DROP is refused.
     private static let statistics: Set<String> = ["column_stats", "index_stats", "table_stats", "innodb_index_stats", "innodb_table_stats"]
 
-    /// - Parameter current: the database that the text itself has entered; nil if it is still in the session's.
+    /// - Parameter current: the database that a USE in the text selected, or nil if the session's database still applies.
     static func facts(of verb: Keyword, _ tokens: DefinitionTokens, in current: [UInt8]?) -> SessionFacts {
         var facts: SessionFacts = []
         for index in targets(of: verb, tokens) {

@@ -1,9 +1,9 @@
-/// What the gate knows of the server's variables. Names are in lower case.
+/// The gate's rules for system variables. All names are lowercase.
 package enum SystemVariable {
     static let scopes: Set<String> = ["global", "session", "local"]
 
-    /// The node sets these for itself: with them a client could hide writes from the binlog, mislabel them, open a slave to writes, lose what was committed,
-    /// or have the server write and read files.
+    /// Whether only the node may set the variable. With these a client could hide writes from the binlog, mislabel them, make a slave
+    /// writable, lose committed data, or make the server read and write files.
     static func isNodeOwned(_ name: String) -> Bool {
         owned.contains(name) || ownedPrefixes.contains { name.hasPrefix($0) }
     }
@@ -15,7 +15,7 @@ package enum SystemVariable {
         "read_only", "server_id",
         "server_uuid", "skip_parallel_replication", "skip_replication", "slow_query_log_file", "sql_log_bin", "sql_slave_skip_counter", "sync_binlog",
         "sync_master_info", "tmpdir", "transaction_read_only", "tx_read_only",
-        // The server sees the node's connections alone: these would not do to clients what they say. See `tls.clients`.
+        // The server sees only the node's connections, so these would not apply to clients as intended. See `tls.clients`.
         "proxy_protocol_networks", "require_secure_transport",
     ]
 
@@ -27,7 +27,7 @@ package enum SystemVariable {
     /// The two names of a session's transaction access mode. A client may set its own, as with `SET SESSION TRANSACTION`.
     static let accessModes: Set<String> = ["transaction_read_only", "tx_read_only"]
 
-    /// What autocommit becomes; off where it isn't written out, since that is the careful guess.
+    /// Whether the value enables a Boolean variable such as autocommit. A non-literal counts as off, which is the safe assumption.
     static func isOn(_ literal: String?) -> Bool {
         guard let literal else { return false }
         return ["1", "on", "true", "default"].contains(literal)

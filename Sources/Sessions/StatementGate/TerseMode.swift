@@ -1,12 +1,12 @@
-/// Names in `@@sql_mode` under which the server leaves parts of a definition out of what it writes to its binlog.
+/// The `@@sql_mode` flags under which the server omits parts of a DDL statement from its binlog.
 enum TerseMode {
-    /// Of a CREATE TABLE … SELECT, whose text the server makes.
+    /// The flags that affect CREATE TABLE … SELECT, whose logged text the server generates.
     static let ofTables: Set<String> = [
         "NO_FIELD_OPTIONS", "NO_TABLE_OPTIONS", "NO_KEY_OPTIONS", "MYSQL40", "MYSQL323", "NO_BACKSLASH_ESCAPES",
-        // Each stands for some of these, or leaves out as much.
+        // These combination modes imply some of the flags above, or omit as much.
         "ANSI", "ORACLE", "DB2", "MSSQL", "POSTGRESQL", "MAXDB",
     ]
 
-    /// Of a routine, trigger or event, whose sql_mode goes without it.
+    /// The flag that the binlog drops from the sql_mode of a routine, trigger or event.
     static let ofBodies = "NO_DIR_IN_CREATE"
 }

@@ -1,7 +1,7 @@
 /// One token of a statement. It points into the text; nothing is copied.
 struct Token {
     enum Kind: Equatable {
-        /// Unquoted; `keyword` is set where it is one the gate knows and stands where a keyword can.
+        /// An unquoted word. `keyword` is set if the gate knows the word and a keyword can occur at this position.
         case word
         case quotedName
         case string
@@ -21,9 +21,9 @@ struct Token {
     var keyword: Keyword?
     /// The character of a `.punctuation`, the quote of a string or quoted name; 0 otherwise.
     var byte: UInt8 = 0
-    /// Where the token's content is in the text, without its quotes.
+    /// The byte range of the token's content, without quotes.
     var range: Range<Int> = 0..<0
-    /// A blank or comment stands before it.
+    /// Whether whitespace or a comment precedes the token.
     var spaced = false
 
     @inline(__always)
@@ -31,10 +31,10 @@ struct Token {
         kind == .punctuation && byte == UInt8(truncatingIfNeeded: wanted.value)
     }
 
-    /// Can be the name of something.
+    /// Whether the token can be an identifier.
     @inline(__always)
     var isName: Bool { kind == .word || kind == .quotedName }
 
-    /// As are those of accounts and character sets.
+    /// Whether the token can name an account or a character set.
     var isNameOrString: Bool { isName || kind == .string }
 }

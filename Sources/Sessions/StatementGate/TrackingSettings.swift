@@ -1,32 +1,32 @@
-/// A client's `SET session_track_…`, by which it has the server tell it what changes of its session.
+/// A client's `SET session_track_…`, which selects the session state changes that the server reports.
 ///
-/// A node needs to hear all of that itself, so its connections have it all on: the text gets the node's values in place of the client's, and what the
-/// client wants is for the one who writes its replies.
+/// The node needs every report, so its connections always track everything. The statement is rewritten to the node's values, and the
+/// client's choice is applied when responses are written.
 package struct TrackingSettings: Sendable, Equatable {
     package enum Variables: Sendable, Equatable {
         case all
-        /// As the server begins with.
+        /// The server's default list.
         case usual
         case named(Set<String>)
     }
 
     package private(set) var sql: [UInt8]
-    /// Nil: it does not say.
+    /// The variables that the client wants tracked, or nil if the statement does not set them.
     package private(set) var variables: Variables?
     package private(set) var schema: Bool?
     package private(set) var stateChange: Bool?
 
     private static let prefix = Array("session_track_".utf8)
-    /// What a node's connections have.
+    /// The values that the node's connections use.
     static let own = ["session_track_schema": "1", "session_track_state_change": "1", "session_track_system_variables": "'*'"]
 
-    /// `value` is a literal's content; nil: it is none.
+    /// Whether the assignment sets the node's own value. `value` is the content of a literal, or nil for any other expression.
     static func isOwn(_ name: String?, _ value: String?) -> Bool {
         guard let name, let value, let own = own[name] else { return false }
         return own == value || own == "'\(value)'"
     }
 
-    /// Nil where the text sets none of it for its session.
+    /// Returns nil if the text sets no tracking variable for its session.
     package init?(_ sql: [UInt8], mode: LexicalMode) {
         guard sql.first(where: { $0 > 0x20 }).map(lowercased) == UInt8(ascii: "s"), sql.count > Self.prefix.count else { return nil }
         self.sql = []
@@ -46,7 +46,7 @@ package struct TrackingSettings: Sendable, Equatable {
             if Self.isAssignment(token) { isValue = true }
             guard token.isName, !isValue else { continue }
             let name = String(decoding: text[token.range].map(lowercased), as: UTF8.self)
-            // For others, or for one statement: not a client's to say.
+            // A client may not set these globally or for a single statement.
             if name == "global" || name == "statement" { return false }
             guard let own = Self.own[name], try Self.isAssignment(lexer.next()) else { continue }
             let start = lexer.position
@@ -62,7 +62,7 @@ package struct TrackingSettings: Sendable, Equatable {
 
     private static func isAssignment(_ token: Token) -> Bool { token.kind == .assign || token.isPunctuation("=") }
 
-    /// Moves over a value, to the comma or the end behind it; its spelling where it is one word, string or number.
+    /// Consumes a value up to the next comma or the end. Also returns its text if it is a single word, string or number.
     private static func value(_ lexer: inout Lexer) throws(Unsorted.Reason) -> (literal: String?, end: Int) {
         var (depth, count, literal) = (0, 0, String?.none)
         while true {

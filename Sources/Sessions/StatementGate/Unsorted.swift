@@ -1,6 +1,6 @@
-/// Why the gate can't tell what a text would do. What it can't sort, no role runs.
+/// The reason why the gate cannot classify a text. Neither role runs such a text.
 package struct Unsorted: Error, Equatable, Sendable {
-    /// The text's beginning, at most 60 printable ASCII characters; others show as `?`.
+    /// The start of the text, at most 60 characters. Bytes other than printable ASCII appear as `?`.
     package let firstWords: String
     package let reason: Reason
 
@@ -30,29 +30,30 @@ package struct Unsorted: Error, Equatable, Sendable {
         case tooManyPreparations
         case untoldVariable
 
-        /// What is wrong and what to do, to follow "the gate can't sort this statement: ".
+        /// Says what is wrong and what to do. The refusal message appends this to its prefix.
         package var words: String {
             switch self {
             case .empty: "there is nothing to run; send a statement"
-            case .unknownVerb: "it begins with a word that is no statement of MariaDB's; check its spelling"
-            case .unexpectedWord: "it goes on in a way MariaDB's grammar doesn't; check its spelling, and quote names that are keywords"
+            case .unknownVerb: "its first word does not start a MariaDB statement; check its spelling"
+            case .unexpectedWord: "it does not match MariaDB's grammar; check its spelling, and quote names that are keywords"
             case .unterminatedQuote: "a quote is not closed; close it"
             case .unterminatedComment: "a comment is not closed; close it with */"
             case .unbalancedParentheses: "its parentheses don't match; close each one"
-            case .strayCharacter: "a character has no place outside quotes; use plain ASCII there, or quote the name"
+            case .strayCharacter: "it contains a character that is not allowed outside quotes; use plain ASCII there, or quote the name"
             case .nulByte: "there is a NUL byte outside its strings; remove it"
-            case .invalidUTF8: "it is not valid UTF-8 outside its strings and quoted names; send UTF-8, or say what it is with SET NAMES"
-            case .characterSet: "in this character set signs of ASCII are letters, so that the node can't tell where names end; use utf8mb4"
+            case .invalidUTF8: "it is not valid UTF-8 outside its strings and quoted names; send UTF-8, or declare the character set with SET NAMES"
+            case .characterSet: "this character set uses ASCII punctuation as letters, so the node can't tell where names end; use utf8mb4"
             case .charsetInSameText:
-                "it changes the client's character set and goes on with more than ASCII in the same text; set it in a request of its own"
-            case .sqlModeInSameText: "it changes sql_mode and goes on in the same text; set sql_mode in a request of its own"
+                "it changes the client's character set in a request that also contains non-ASCII text; set it in a separate request"
+            case .sqlModeInSameText: "it changes sql_mode in a request that also contains other SQL; set sql_mode in a separate request"
             case .delimiter: "DELIMITER is a command of the mariadb client, not of the server; send a whole compound statement as one request"
             case .dynamicText: "the text it prepares must be exactly one statement; send the statements one by one"
-            case .functionGivesText: "a stored function can't give the text of dynamic SQL; put it into a variable first"
+            case .functionGivesText: "a stored function can't supply the text of dynamic SQL; assign it to a variable first"
             case .versionDependent: "it does different things on different server versions; remove its version comments"
             case .tooDeep: "it is nested too deeply; send simpler statements"
-            case .untoldVariable: "in dynamic SQL, write @@SESSION.name or SESSION name where you set @@name"
-            case .tooManyPreparations: "it prepares and deallocates too often; send at most \(PreparedStatements.countMax) of these in a request"
+            case .untoldVariable: "in dynamic SQL, write @@SESSION.name or SESSION name instead of @@name in SET"
+            case .tooManyPreparations:
+                "it has too many PREPARE and DEALLOCATE statements; send at most \(PreparedStatements.countMax) of these in a request"
             }
         }
     }
