@@ -1,28 +1,28 @@
 package import ClusterModel
 
-/// The client's side of a binlog dump, on a connection that is authenticated and has run `setupStatements`.
+/// The client side of a binlog dump, on a connection that is authenticated and has run `setupStatements`.
 ///
 /// Idle → (started) → registering → (OK) → dumping → over.
 ///
 /// Sources: https://mariadb.com/kb/en/com_register_slave/ https://mariadb.com/kb/en/com_binlog_dump/
 package struct BinlogDump: Sendable {
-    /// What the driver has to do with a packet, or first of all.
+    /// The driver's next action, at the start or after a packet.
     package enum Action: Equatable, Sendable {
-        /// Write these bytes: whole packets.
+        /// Write these complete packets.
         case send([UInt8])
-        /// The event lies in this range of the payload; with `wantsAck` a commit waits for `ack` of its end position.
+        /// The payload holds an event in this range. If `wantsAck` is set, a commit is waiting for an `ack` of the event's end position.
         case event(Range<Int>, wantsAck: Bool)
-        /// The server refused or gave up: start again, or don't, as the error says.
+        /// The server refused or aborted the dump. The error determines whether to retry.
         case failed(ERRPacket)
-        /// The server has no more and does not wait, or the dump failed before.
+        /// The server reached the end of a non-blocking dump, or the dump had already failed.
         case ended
-        /// The packet makes no sense here: the connection can't be used any more.
+        /// The packet is invalid in this state, so the connection is unusable.
         case disconnect
     }
 
-    /// The longest payload of a dump: the largest event and what stands before it. Give it to the connection's `PacketReader`.
+    /// The largest payload of a dump: the largest event plus its prefix. Pass it to the connection's `PacketReader`.
     package static let payloadBytesMax = (1 << 30) + 3
-    private static let semiSyncMark: UInt8 = 0xef
+    private static let semiSyncMagic: UInt8 = 0xef
     private static let annotations: UInt16 = 0x02
 
     private enum State { case idle, registering, dumping, over }
@@ -33,21 +33,21 @@ package struct BinlogDump: Sendable {
     private var state = State.idle
 
     /// - Parameters:
-    ///   - serverID: the reader's, no other replica's of the server: the server ends the other's dump.
-    ///   - hostname: what SHOW SLAVE HOSTS lists, up to 255 bytes.
-    ///   - semiSync: as it was given to `setupStatements`.
+    ///   - serverID: the reader's ID. If another replica of the server has the same ID, the server ends that replica's dump.
+    ///   - hostname: the name that SHOW SLAVE HOSTS lists, up to 255 bytes.
+    ///   - semiSync: the value that was passed to `setupStatements`.
     package init(serverID: UInt32, hostname: String, semiSync: Bool) {
         self.serverID = serverID
         self.hostname = hostname
         self.semiSync = semiSync
     }
 
-    /// The statements that prepare a connection for the dump, to be run in order.
+    /// Returns the statements that prepare a connection for the dump, to be run in order.
     ///
     /// - Parameters:
-    ///   - gtids: the last transaction of each domain that the reader has; the dump begins with the next.
-    ///   - semiSync: commits on the server shall wait for `ack`, where the server is so configured.
-    ///   - heartbeatNanoseconds: after so long a silence the server sends a heartbeat event; 0 for never.
+    ///   - gtids: the reader's last transaction in each domain. The dump starts after these.
+    ///   - semiSync: whether commits wait for `ack`, if the server has semi-sync enabled.
+    ///   - heartbeatNanoseconds: the idle time after which the server sends a heartbeat event; 0 disables heartbeats.
     package static func setupStatements(after gtids: [GTID], semiSync: Bool, heartbeatNanoseconds: UInt64) -> [String] {
         let state = gtids.map(\.description).joined(separator: ",")
         return [
@@ -60,7 +60,7 @@ package struct BinlogDump: Sendable {
         ] + (semiSync ? ["SET @rpl_semi_sync_slave=1"] : [])
     }
 
-    /// The connection is ready: registers the reader as a replica.
+    /// Registers the reader as a replica. Call this once the connection is ready.
     package mutating func started() -> Action {
         precondition(state == .idle, "started() is called once")
         state = .registering
@@ -69,14 +69,13 @@ package struct BinlogDump: Sendable {
         payload.append(shortString: hostname.utf8)
         payload.append(shortString: "".utf8)
         payload.append(shortString: "".utf8)
-        // Port, rank, and the master's number: the server only lists them.
+        // Port, rank and master ID, which the server uses only for display.
         payload.append(littleEndian: UInt16(0))
         payload.append(littleEndian: UInt32(0))
         payload.append(littleEndian: UInt32(0))
         return .send(PacketWriter.framed(payload, sequence: 0))
     }
 
-    /// A packet came.
     package mutating func received(_ payload: UnsafeRawBufferPointer) -> Action {
         switch state {
         case .idle: preconditionFailure("started() comes first")
@@ -86,9 +85,9 @@ package struct BinlogDump: Sendable {
         }
     }
 
-    /// Says that everything up to `position` of `file` is safe: releases the commits that wait for it.
+    /// Returns the semi-sync acknowledgement of everything up to `position` in `file`, which releases the waiting commits.
     package static func ack(file: some Sequence<UInt8>, position: UInt64) -> [UInt8] {
-        var payload: [UInt8] = [semiSyncMark]
+        var payload: [UInt8] = [semiSyncMagic]
         payload.append(littleEndian: position)
         payload.append(contentsOf: file)
         return PacketWriter.framed(payload, sequence: 0)
@@ -107,7 +106,7 @@ package struct BinlogDump: Sendable {
     private mutating func receivedEvent(_ payload: UnsafeRawBufferPointer) -> Action {
         guard payload.first == 0 else { return over(payload) }
         guard semiSync else { return .event(1..<payload.count, wantsAck: false) }
-        guard payload.count >= 3, payload[1] == Self.semiSyncMark else { return over(payload) }
+        guard payload.count >= 3, payload[1] == Self.semiSyncMagic else { return over(payload) }
         return .event(3..<payload.count, wantsAck: payload[2] & 1 != 0)
     }
 

@@ -1,13 +1,13 @@
-/// What a client and a server can do, as bits; MariaDB's own begin at bit 32.
+/// The capability flags of a client or server. MariaDB's extended capabilities start at bit 32.
 ///
 /// Source: https://mariadb.com/kb/en/connection/#capabilities
 @usableFromInline package struct Capabilities: OptionSet, Sendable {
     @usableFromInline package let rawValue: UInt64
     @inlinable package init(rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// Of a server: it has none of MariaDB's own.
+    /// A server that sets this flag has no MariaDB extended capabilities.
     package static let longPassword = Capabilities(rawValue: 1 << 0)
-    /// A change tells how many rows it found.
+    /// UPDATE reports matched rows instead of changed rows.
     package static let foundRows = Capabilities(rawValue: 1 << 1)
     package static let longFlag = Capabilities(rawValue: 1 << 2)
     package static let connectWithDatabase = Capabilities(rawValue: 1 << 3)

@@ -1,23 +1,23 @@
-/// What a client asks of a server once it has logged in.
+/// A command that a client sends after authentication.
 ///
 /// Source: https://mariadb.com/kb/en/2-text-protocol/ https://mariadb.com/kb/en/3-binary-protocol-prepared-statements/
 package enum ClientCommand: Equatable, Sendable {
     case quit
     case enterDatabase([UInt8])
     case query([UInt8])
-    /// The columns of a table whose names are LIKE that; an empty pattern means all.
+    /// COM_FIELD_LIST: lists the table's columns that match a LIKE pattern. An empty pattern matches all.
     case listFields(table: [UInt8], pattern: [UInt8])
-    /// FLUSH of what the bits say.
+    /// COM_REFRESH: flushes the items that the bits select.
     case refresh(UInt8)
     case statistics
     case listProcesses
     case kill(UInt32)
     case ping
-    /// Logs in again, as somebody else perhaps: what stands behind the command.
+    /// COM_CHANGE_USER: authenticates again, possibly as a different user.
     case changeUser(ChangeUser)
     case resetConnection
     case prepare([UInt8])
-    /// What stands behind the statement's number.
+    /// COM_STMT_EXECUTE, with the statement ID and the rest of the payload.
     case execute(UInt32, [UInt8])
     case executeBulk(UInt32, [UInt8])
     case sendLongData(UInt32, parameter: UInt16, [UInt8])
@@ -25,11 +25,11 @@ package enum ClientCommand: Equatable, Sendable {
     case resetStatement(UInt32)
     case fetch(UInt32, rows: UInt32)
     case setMultiStatements(Bool)
-    /// It is a replica: the whole command, and the number that the replica has.
+    /// COM_REGISTER_SLAVE, with the complete payload and the replica's server ID.
     case registerReplica([UInt8], serverID: UInt32)
-    /// It wants the binlog: the whole command.
+    /// COM_BINLOG_DUMP, with the complete payload.
     case dumpBinlog([UInt8])
-    /// A command that this program does not know, or whose form is not right.
+    /// An unknown or malformed command.
     case unknown(UInt8)
 
     package struct ChangeUser: Equatable, Sendable {

@@ -1,12 +1,13 @@
 package import ClusterModel
 
-/// Leaves out of a dump what the nodes write for themselves: others have no such tables. The transactions around it stay, so that no number is missing.
+/// Removes changes to the `ddbnode` database from a dump, because external replicas lack its tables. The enclosing transactions remain, so
+/// the GTID sequence has no gaps.
 ///
 /// Source: https://mariadb.com/kb/en/2-binlog-event-header/
 package struct DumpFilter: Sendable {
     package enum Verdict: Equatable, Sendable {
         case send
-        /// Until it is known what comes next: only `send` or `drop` follows, which counts for both.
+        /// Hold the event until the next verdict, which is `send` or `drop` and applies to both events.
         case hold
         case drop
     }
@@ -18,15 +19,15 @@ package struct DumpFilter: Sendable {
         static let gtid: UInt8 = 162
     }
 
-    /// The byte that stands before each event, and the event's header.
+    /// The length of the status byte that precedes each event, plus the event header.
     private static let headBytes = 1 + 19
-    private static let nodesOwn = Array("ddbnode".utf8)
+    private static let internalDatabase = Array("ddbnode".utf8)
 
-    private var ownTables: Set<UInt64> = []
+    private var internalTableIDs: Set<UInt64> = []
 
     package init() {}
 
-    /// `payload`: of a packet, at least its first hundred bytes.
+    /// Decides whether to send a packet. `payload` must include at least the first 100 bytes of a longer packet.
     package mutating func judge(_ payload: UnsafeRawBufferPointer) -> Verdict {
         guard payload.count > Self.headBytes + 8, payload[0] == 0 else { return .send }
         switch payload[5] {
@@ -34,23 +35,23 @@ package struct DumpFilter: Sendable {
         case Kind.tableMap:
             let name = payload.dropFirst(Self.headBytes + 9).prefix(Int(payload[Self.headBytes + 8]))
             let table = Self.table(payload)
-            guard name.elementsEqual(Self.nodesOwn) else {
-                ownTables.remove(table)
+            guard name.elementsEqual(Self.internalDatabase) else {
+                internalTableIDs.remove(table)
                 return .send
             }
-            ownTables.insert(table)
+            internalTableIDs.insert(table)
             return .drop
-        case let kind where Kind.rows.contains(kind): return ownTables.contains(Self.table(payload)) ? .drop : .send
+        case let kind where Kind.rows.contains(kind): return internalTableIDs.contains(Self.table(payload)) ? .drop : .send
         default: return .send
         }
     }
 
-    /// Six bytes.
+    /// Reads the six-byte table ID.
     private static func table(_ payload: UnsafeRawBufferPointer) -> UInt64 {
         UInt64(littleEndian: payload.loadUnaligned(fromByteOffset: headBytes, as: UInt64.self)) & 0xffff_ffff_ffff
     }
 
-    /// The transaction that begins with this event; nil: one goes on, or none begins.
+    /// Returns the GTID if the event starts a transaction, and nil otherwise.
     package static func transaction(in payload: UnsafeRawBufferPointer) -> GTID? {
         guard payload.count > headBytes + 12, payload[0] == 0, payload[5] == Kind.gtid else { return nil }
         func number<Value: FixedWidthInteger & BitwiseCopyable>(at offset: Int) -> Value {

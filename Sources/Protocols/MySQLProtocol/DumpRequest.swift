@@ -1,18 +1,18 @@
 package import ClusterModel
 
-/// What a replica wants to be sent: COM_BINLOG_DUMP and the variables it set before.
+/// A replica's request for the binlog: COM_BINLOG_DUMP and the user variables that were set before it.
 ///
 /// Source: https://mariadb.com/kb/en/com_binlog_dump/
 package struct DumpRequest: Sendable, Equatable {
-    /// The last transaction of domain 0 that the replica has.
+    /// The replica's last transaction in domain 0.
     package let position: Position
-    /// The last transaction of every domain that the replica has, as it was sent.
+    /// The replica's last transaction in every domain, exactly as it was sent.
     package let connectState: String
-    /// How long the stream may be silent before a heartbeat is due, in nanoseconds; 0 for no heartbeats.
+    /// The idle time after which a heartbeat is due; 0 disables heartbeats.
     package let heartbeatPeriodNanoseconds: UInt64
-    /// The replica accepts no gaps in the sequence.
+    /// Whether the replica rejects gaps in the GTID sequence.
     package let strictMode: Bool
-    /// The replica would acknowledge events (and expects the two bytes that ask for it before every event).
+    /// Whether the replica uses semi-sync, and therefore expects the two-byte semi-sync header before every event.
     package let semiSync: Bool
     /// The replica's `server_id`.
     package let replicaServerID: UInt32
@@ -20,15 +20,15 @@ package struct DumpRequest: Sendable, Equatable {
     /// The sequence number of the stream's first packet.
     package let nextSequence: UInt8
 
-    /// At the end of the log send an EOF packet instead of waiting.
+    /// Whether to send an EOF packet at the end of the log instead of waiting.
     package var isNonBlocking: Bool { flags & 0x01 != 0 }
-    /// The replica wants the events with the statements behind the rows.
+    /// Whether the replica wants ANNOTATE_ROWS events, which carry the statements that produced the rows.
     package var wantsAnnotations: Bool { flags & 0x02 != 0 }
 
-    /// A replica of this capability understands GTIDs.
+    /// The lowest `@mariadb_slave_capability` that supports GTIDs.
     private static let gtidCapability = 4
 
-    /// Throws what has to be told to a replica that can't be served.
+    /// Throws the error to send to the replica if the request cannot be served.
     init(flags: UInt16, replicaServerID: UInt32, nextSequence: UInt8, variables: [String: String?]) throws(ERRPacket) {
         func number<Value: FixedWidthInteger>(_ name: String, _ type: Value.Type) -> Value { (variables[name] ?? nil).flatMap { Value($0) } ?? 0 }
         guard number("mariadb_slave_capability", Int.self) >= Self.gtidCapability else {
@@ -38,13 +38,13 @@ package struct DumpRequest: Sendable, Equatable {
             throw .fatal("the replica does not understand event checksums: it must set @master_binlog_checksum")
         }
         guard let connectState = variables["slave_connect_state"] ?? nil else {
-            throw .fatal("only GTIDs say where to start here: use CHANGE MASTER TO master_use_gtid=slave_pos")
+            throw .fatal("the start position must be a GTID: use CHANGE MASTER TO master_use_gtid=slave_pos")
         }
         guard let position = Position(list: connectState) else {
-            throw .fatal("@slave_connect_state is no list of GTIDs: \(connectState.prefix(80))")
+            throw .fatal("@slave_connect_state is not a valid GTID list: \(connectState.prefix(80))")
         }
         guard variables["slave_until_gtid"] == nil else {
-            throw .fatal("START SLAVE UNTIL is not served here: use START SLAVE")
+            throw .fatal("START SLAVE UNTIL is not supported: use START SLAVE")
         }
         self.position = position
         self.connectState = connectState
@@ -58,6 +58,6 @@ package struct DumpRequest: Sendable, Equatable {
 }
 
 extension ERRPacket: Error {
-    /// The error at which a replica stops and does not try again.
+    /// Returns the error that makes a replica stop without retrying.
     package static func fatal(_ message: String) -> ERRPacket { ERRPacket(code: 1236, state: "HY000", message: message) }
 }

@@ -5,7 +5,7 @@ package struct Greeting: Sendable {
     package static let plugin = "mysql_native_password"
     package static let saltBytes = 20
 
-    /// As the server tells it to clients, with whatever they expect before it.
+    /// The version string as sent to clients, including any prefix that they expect.
     let serverVersion: String
     let connectionID: UInt32
     package let salt: [UInt8]
@@ -41,7 +41,7 @@ package struct Greeting: Sendable {
     }
 }
 
-/// Asks a client to prove itself by another plugin, or by the same again with other data.
+/// Asks a client to authenticate with a different plugin, or with the same plugin and new data.
 ///
 /// Source: https://mariadb.com/kb/en/connection/#authentication-switch-request
 package struct AuthSwitch: Sendable, Equatable {
@@ -50,7 +50,7 @@ package struct AuthSwitch: Sendable, Equatable {
 
     package init(plugin: String, data: [UInt8]) { (self.plugin, self.data) = (plugin, data) }
 
-    /// Nil when `payload` is something else.
+    /// Returns nil if `payload` is a different kind of packet.
     package init?(payload: UnsafeRawBufferPointer) {
         var reader = PayloadReader(payload)
         guard (try? reader.integer(UInt8.self)) == 0xfe, let plugin = try? reader.nulTerminated() else { return nil }
@@ -64,7 +64,7 @@ package struct AuthSwitch: Sendable, Equatable {
     }
 }
 
-/// The client's answer to the greeting.
+/// The client's response to the server's initial handshake.
 ///
 /// Source: https://mariadb.com/kb/en/connection/#client-handshake-response
 package struct HandshakeResponse: Sendable, Equatable {
@@ -72,13 +72,13 @@ package struct HandshakeResponse: Sendable, Equatable {
     package var collation: UInt8 = 33
     package var user: [UInt8]
     package var auth: [UInt8] = []
-    /// Nil when the client names none.
+    /// The initial database, if the client named one.
     package var database: [UInt8]?
-    /// Nil when the client did not say which plugin made `auth`.
+    /// The plugin that produced `auth`, if the client named one.
     package var plugin: [UInt8]?
-    /// What the client tells of itself, as it came.
+    /// The client's connection attributes, unparsed.
     package var attributes: [UInt8] = []
-    /// It says no more than that it wants TLS; the whole comes by that.
+    /// Whether the packet is only an SSLRequest. The full response then follows over TLS.
     package private(set) var asksForTLS = false
 
     package init(capabilities: Capabilities, user: [UInt8]) { (self.capabilities, self.user) = (capabilities, user) }
@@ -87,7 +87,7 @@ package struct HandshakeResponse: Sendable, Equatable {
         var reader = PayloadReader(payload)
         let low = try reader.integer(UInt32.self)
         guard Capabilities(rawValue: UInt64(low)).contains(.protocol41) else { throw ShortPayload() }
-        // The largest packet comes first.
+        // Skip the client's maximum packet size.
         _ = try reader.integer(UInt32.self)
         collation = try reader.integer(UInt8.self)
         _ = try reader.bytes(19)
@@ -114,7 +114,7 @@ package struct HandshakeResponse: Sendable, Equatable {
         if capabilities.contains(.connectAttributes), !reader.rest.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
     }
 
-    /// Sent before the whole, which goes by TLS.
+    /// The SSLRequest payload, which is sent in plaintext before the full response is sent over TLS.
     var wishForTLS: [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(littleEndian: UInt32(truncatingIfNeeded: capabilities.rawValue))

@@ -1,4 +1,4 @@
-/// What a server says of itself first.
+/// The fields that a client reads from the server's initial handshake packet.
 package struct ServerGreeting: Sendable, Equatable {
     package var version: String
     package var connectionID: UInt32
@@ -11,7 +11,7 @@ package struct ServerGreeting: Sendable, Equatable {
         connectionID = try reader.integer(UInt32.self)
         _ = try reader.bytes(8 + 1)
         let low = try reader.integer(UInt16.self)
-        // The character set and the status stand between the two halves.
+        // The character set and the status flags lie between the two halves of the capabilities.
         _ = try reader.bytes(3)
         let high = try reader.integer(UInt16.self)
         _ = try reader.bytes(1 + 6)
@@ -21,31 +21,31 @@ package struct ServerGreeting: Sendable, Equatable {
     }
 }
 
-/// The client's side of a login, up to the server's verdict.
+/// The client side of authentication, up to the server's verdict.
 ///
-/// Greeted → (response) → questions and answers, as many as the account's plugin has → accepted or refused.
+/// Greeted → (response) → as many challenge-response rounds as the account's plugin needs → accepted or refused.
 ///
 /// Source: https://mariadb.com/kb/en/connection/
 package struct LoginExchange: Sendable {
     package enum Action: Sendable, Equatable {
         case send([UInt8])
-        /// The first as it is; then both sides agree on TLS, by which the second goes.
+        /// Send the first packet in plaintext, perform the TLS handshake, then send the second.
         case sendSecurely([UInt8], [UInt8])
-        /// The server wants to know more: a request for another plugin (`AuthSwitch`), or what that plugin says. `answer` is to follow.
+        /// The server sent an `AuthSwitch` request or more plugin data. Respond with `answer`.
         case ask([UInt8])
         case accepted(ServerStatus)
         case refused(ERRPacket)
         case unintelligible
     }
 
-    /// No server knows it: so each account is asked by its own plugin, with a salt of the server's.
+    /// A plugin name that no server knows. It forces a switch to the account's own plugin, with a salt from the server.
     package static let unknownPlugin = "ddbnode_asks_first"
 
     private let response: HandshakeResponse
     package private(set) var greeting: ServerGreeting?
     private var sequence: UInt8 = 0
 
-    /// - Parameter response: what is sent; of its capabilities those that the server has.
+    /// - Parameter response: the response to send. Its capabilities are reduced to those that the server supports.
     package init(_ response: HandshakeResponse) { self.response = response }
 
     package mutating func received(_ payload: UnsafeRawBufferPointer, sequence: UInt8) -> Action {

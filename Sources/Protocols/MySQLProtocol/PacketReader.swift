@@ -1,29 +1,29 @@
-/// Why a peer's bytes are no packet that can be taken.
+/// The reason why a peer's packet is rejected.
 package enum PacketError: Error, Equatable, CustomStringConvertible {
     /// The payload is larger than the reader's limit.
     case payloadTooLarge(bytes: Int, limit: Int)
 
     package var description: String {
         switch self {
-        case .payloadTooLarge(let bytes, let limit): "a packet of at least \(bytes) bytes is larger than can be taken (\(limit))"
+        case .payloadTooLarge(let bytes, let limit): "a packet of at least \(bytes) bytes exceeds the limit (\(limit))"
         }
     }
 }
 
-/// The shape of a packet on the wire: a length of three bytes, a sequence number, the payload.
+/// The wire format of a packet: a three-byte length, a sequence number and the payload.
 ///
 /// Source: https://mariadb.com/kb/en/0-packet/
 package enum Packet {
     package static let headerBytes = 4
-    /// A packet of this many bytes says that its payload goes on in the next one.
+    /// A packet of exactly this length indicates that the payload continues in the next packet.
     package static let payloadBytesMax = 0xff_ffff
 }
 
-/// A part of a payload that is handed out as it comes.
+/// A chunk of a payload that is delivered as it arrives.
 package struct PayloadPiece {
-    /// Valid during the call that it is handed over in.
+    /// The bytes, valid only during the callback.
     package let bytes: UnsafeRawBufferPointer
-    /// How long the packet is that begins with it; nil: it goes on with the one before.
+    /// The length of the packet that starts with this chunk, or nil if the chunk continues the previous packet.
     package let packetBytes: Int?
     package let isFirst, isLast: Bool
 
@@ -32,54 +32,54 @@ package struct PayloadPiece {
     }
 }
 
-/// Cuts a stream of bytes into payloads, and joins those that came in several packets.
+/// Splits a byte stream into payloads, and reassembles payloads that span several packets.
 ///
-/// A payload in one packet is handed out where it lies; one of several is gathered first.
+/// A single-packet payload is delivered in place, without a copy.
 package struct PacketReader: Sendable {
-    /// Above this an empty buffer's memory is given back.
-    private static let keptBytesMax = 1 << 20
-    /// Below this, what was read is left in front of the rest: moving it would cost more than it frees.
+    /// An empty buffer is freed if its capacity exceeds this.
+    private static let retainedBytesMax = 1 << 20
+    /// The buffer is not compacted until this many bytes are consumed, because the move would cost more than it frees.
     private static let compactedBytesMin = 64 << 10
 
     package var payloadBytesMax: Int
     private var buffer: [UInt8] = []
-    /// Where in `buffer` the next packet begins.
+    /// The offset of the next packet in `buffer`.
     private var start = 0
-    /// The payload's bytes from packets that said that it goes on.
+    /// The bytes received so far of a multi-packet payload.
     private var gathered: [UInt8] = []
     private var isGathering = false
-    /// A payload that is handed out in pieces.
-    private var underWay: UnderWay?
+    /// The payload that is currently being delivered in chunks.
+    private var partial: PartialPayload?
 
-    private struct UnderWay {
-        /// The length of the packet at hand, and what is still to come of it.
+    private struct PartialPayload {
+        /// The length of the current packet, and the number of its bytes not yet delivered.
         var packetBytes, left: Int
-        /// Of the payload, up to the end of the packet at hand.
+        /// The payload's length up to the end of the current packet.
         var bytes: Int
-        var goesOn: Bool { packetBytes == Packet.payloadBytesMax }
+        var continues: Bool { packetBytes == Packet.payloadBytesMax }
     }
 
-    /// `payloadBytesMax` bounds a joined payload.
+    /// `payloadBytesMax` limits the size of a reassembled payload.
     package init(payloadBytesMax: Int) { self.payloadBytesMax = payloadBytesMax }
 
-    /// How many bytes are held: not yet handed out, or free for reuse.
+    /// The allocated buffer capacity in bytes, whether in use or free.
     package var heldBytes: Int { buffer.capacity + gathered.capacity }
 
-    /// Gives up what came and was not handed out.
+    /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func takeRest() -> [UInt8] {
         defer { (buffer, start) = ([], 0) }
         return Array(buffer[start...])
     }
 
-    /// Takes bytes as they come off the wire.
+    /// Appends bytes received from the connection.
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
         reclaim()
         buffer.append(contentsOf: bytes)
     }
 
-    /// Calls `body` with the next payload and the sequence number of its last packet; nil when it is not all there yet.
+    /// Calls `body` with the next payload and the sequence number of its last packet. Returns nil if the payload is incomplete.
     ///
-    /// The bytes are valid during the call, which must not touch the reader. Throws as soon as a packet's header goes beyond the limit.
+    /// The bytes are valid only during the call, which must not access the reader. Throws as soon as a packet header exceeds the limit.
     package mutating func next<Value>(_ body: (_ payload: UnsafeRawBufferPointer, _ sequence: UInt8) -> Value) throws(PacketError) -> Value? {
         while let header = try nextHeader() {
             guard header.bytes == Packet.payloadBytesMax || isGathering else {
@@ -98,16 +98,16 @@ package struct PacketReader: Sendable {
         return nil
     }
 
-    /// As `next`, but a payload of more than `wholeBytesMax` is handed out piece by piece as it comes: the first piece has at least that much.
+    /// Like `next`, but delivers a payload larger than `wholeBytesMax` in chunks as it arrives. The first chunk has at least that size.
     package mutating func nextPiece<Value>(wholeBytesMax: Int, _ body: (PayloadPiece) -> Value) throws(PacketError) -> Value? {
-        if var payload = underWay {
+        if var payload = partial {
             if payload.left == 0 {
                 guard let (count, _) = try nextLength(after: payload.bytes) else { return nil }
                 start += Packet.headerBytes
-                payload = UnderWay(packetBytes: count, left: count, bytes: payload.bytes + count)
-                underWay = payload
+                payload = PartialPayload(packetBytes: count, left: count, bytes: payload.bytes + count)
+                partial = payload
             }
-            return takePiece(payload, isFirst: false, body)
+            return deliverChunk(payload, isFirst: false, body)
         }
         guard let (count, _) = try nextLength(after: 0) else { return nil }
         guard count > wholeBytesMax else {
@@ -115,30 +115,31 @@ package struct PacketReader: Sendable {
         }
         guard buffer.count - start - Packet.headerBytes >= wholeBytesMax else { return nil }
         start += Packet.headerBytes
-        return takePiece(UnderWay(packetBytes: count, left: count, bytes: count), isFirst: true, body)
+        return deliverChunk(PartialPayload(packetBytes: count, left: count, bytes: count), isFirst: true, body)
     }
 
-    /// The same for every row of every result: from another module, generic code is not specialized. False: there is none.
+    /// A non-generic `nextPiece` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is
+    /// ready.
     package mutating func handOutPiece(wholeBytesMax: Int, _ body: (PayloadPiece) -> Void) throws(PacketError) -> Bool {
         try nextPiece(wholeBytesMax: wholeBytesMax, body) != nil
     }
 
-    /// What is there of the packet at hand.
-    private mutating func takePiece<Value>(_ payload: UnderWay, isFirst: Bool, _ body: (PayloadPiece) -> Value) -> Value? {
+    /// Delivers the buffered part of the current packet.
+    private mutating func deliverChunk<Value>(_ payload: PartialPayload, isFirst: Bool, _ body: (PayloadPiece) -> Value) -> Value? {
         let piece = buffer[start...].prefix(payload.left)
         guard !piece.isEmpty || payload.left == 0 else { return nil }
         let begins = payload.left == payload.packetBytes
         var payload = payload
         start += piece.count
         payload.left -= piece.count
-        let isLast = payload.left == 0 && !payload.goesOn
-        underWay = isLast ? nil : payload
+        let isLast = payload.left == 0 && !payload.continues
+        partial = isLast ? nil : payload
         return piece.withUnsafeBytes {
             body(PayloadPiece(bytes: $0, packetBytes: begins ? payload.packetBytes : nil, isFirst: isFirst, isLast: isLast))
         }
     }
 
-    /// What the header at `start` says, as soon as it is there. `gathered`: bytes of the same payload that came before.
+    /// Decodes the header at `start`, or returns nil if it is incomplete. `gathered` counts the earlier bytes of the same payload.
     private func nextLength(after gathered: Int) throws(PacketError) -> (bytes: Int, sequence: UInt8)? {
         guard buffer.count - start >= Packet.headerBytes else { return nil }
         let bytes = Int(buffer[start]) | Int(buffer[start + 1]) << 8 | Int(buffer[start + 2]) << 16
@@ -153,7 +154,7 @@ package struct PacketReader: Sendable {
         var end: Int { payload.upperBound }
     }
 
-    /// The header at `start`, when the packet is all there.
+    /// Returns the header at `start` if the whole packet is buffered.
     private func nextHeader() throws(PacketError) -> Header? {
         guard let (bytes, sequence) = try nextLength(after: gathered.count) else { return nil }
         let payload = start + Packet.headerBytes
@@ -161,10 +162,10 @@ package struct PacketReader: Sendable {
         return Header(payload: payload..<payload + bytes, sequence: sequence)
     }
 
-    /// Frees what was read: at no cost when that is all, else only when at least as much is freed as is moved.
+    /// Frees consumed bytes. This costs nothing if all are consumed; otherwise it happens only if it frees at least as much as it moves.
     private mutating func reclaim() {
         if start == buffer.count {
-            if buffer.capacity > Self.keptBytesMax { buffer = [] } else { buffer.removeAll(keepingCapacity: true) }
+            if buffer.capacity > Self.retainedBytesMax { buffer = [] } else { buffer.removeAll(keepingCapacity: true) }
             start = 0
         } else if start >= Self.compactedBytesMin, start >= buffer.count - start {
             buffer.removeSubrange(..<start)

@@ -1,15 +1,15 @@
 /// Frames payloads as packets.
 package enum PacketWriter {
-    /// Appends `payload` to `output`, after the byte `lead` if there is one; `sequence` counts on with every packet.
+    /// Frames `payload`, prefixed by `lead` if given, and appends it to `output`. Increments `sequence` for each packet.
     ///
-    /// A payload of 16 MiB - 1 or more goes into several packets, of which the last is shorter than that, if need be empty.
+    /// A payload of 16 MiB - 1 or more is split into several packets. The last is always shorter than that, and may be empty.
     package static func frame(lead: UInt8? = nil, _ payload: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
         var packets = PacketsUnderWay(payloadBytes: payload.count + (lead == nil ? 0 : 1))
         if let lead { withUnsafeBytes(of: lead) { packets.append($0, sequence: &sequence, into: &output) } }
         packets.append(payload, sequence: &sequence, into: &output)
     }
 
-    /// What stands before a packet's `bytes`.
+    /// Appends the header of a packet whose payload has length `bytes`.
     package static func head(bytes: Int, sequence: inout UInt8, into output: inout [UInt8]) {
         output.append(UInt8(truncatingIfNeeded: bytes))
         output.append(UInt8(truncatingIfNeeded: bytes >> 8))
@@ -18,12 +18,12 @@ package enum PacketWriter {
         sequence &+= 1
     }
 
-    /// Appends a binlog event as a dump sends it: after a zero byte.
+    /// Appends a binlog event in dump format, prefixed by a zero byte.
     package static func event(_ event: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
         frame(lead: 0, event, sequence: &sequence, into: &output)
     }
 
-    /// `payload` as packets of its own.
+    /// Returns `payload` framed as one or more packets.
     package static func framed(_ payload: [UInt8], sequence: UInt8) -> [UInt8] {
         var output: [UInt8] = []
         var sequence = sequence
@@ -32,18 +32,18 @@ package enum PacketWriter {
     }
 }
 
-/// The packets of one payload whose bytes come piece by piece.
+/// Frames one payload of known length whose bytes arrive in chunks.
 package struct PacketsUnderWay: Sendable {
-    /// Of the payload, in packets that have not begun.
+    /// The number of payload bytes that belong to packets not yet started.
     private var payloadLeft: Int
-    /// Of the packet at hand.
+    /// The number of bytes remaining in the current packet.
     private var packetLeft = 0
-    /// The packet at hand is the payload's last.
+    /// Whether the current packet is the payload's last.
     private var isLast = false
 
     package init(payloadBytes: Int) { payloadLeft = payloadBytes }
 
-    /// Appends the payload's next bytes to `output`, and the packets' heads as they are due.
+    /// Appends the payload's next bytes to `output`, inserting packet headers where needed.
     package mutating func append(_ bytes: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
         var rest = bytes
         while !rest.isEmpty || (packetLeft == 0 && payloadLeft == 0 && !isLast) {

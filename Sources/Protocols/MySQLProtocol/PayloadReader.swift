@@ -1,4 +1,4 @@
-/// The payload ends before the field does.
+/// The error thrown when a payload ends in the middle of a field.
 package struct ShortPayload: Error {
     package init() {}
 }
@@ -21,7 +21,7 @@ package struct PayloadReader {
         Value(littleEndian: try bytes(MemoryLayout<Value>.size).loadUnaligned(as: type))
     }
 
-    /// The bytes up to the next zero byte, which is skipped.
+    /// Reads up to the next zero byte, and skips that byte.
     package mutating func nulTerminated() throws(ShortPayload) -> UnsafeRawBufferPointer {
         guard let end = rest.firstIndex(of: 0) else { throw ShortPayload() }
         let text = try bytes(end)
@@ -29,12 +29,12 @@ package struct PayloadReader {
         return text
     }
 
-    /// Bytes after their length in one byte.
+    /// Reads a string with a one-byte length prefix.
     package mutating func shortString() throws(ShortPayload) -> UnsafeRawBufferPointer {
         try bytes(Int(integer(UInt8.self)))
     }
 
-    /// An integer of 1, 3, 4 or 9 bytes; the markers of NULL and of an error are none.
+    /// Reads a length-encoded integer of 1, 3, 4 or 9 bytes. Throws at the NULL and error markers.
     package mutating func lengthEncodedInteger() throws(ShortPayload) -> UInt64 {
         switch try integer(UInt8.self) {
         case 0xfc: return UInt64(try integer(UInt16.self))
@@ -45,7 +45,7 @@ package struct PayloadReader {
         }
     }
 
-    /// Bytes after their length as `lengthEncodedInteger` reads it.
+    /// Reads a string prefixed by a length-encoded integer.
     package mutating func lengthEncodedString() throws(ShortPayload) -> UnsafeRawBufferPointer {
         guard let count = Int(exactly: try lengthEncodedInteger()) else { throw ShortPayload() }
         return try bytes(count)
@@ -62,7 +62,7 @@ extension [UInt8] {
         append(0)
     }
 
-    /// Cuts `text` at 255 bytes, the most that a length of one byte can say.
+    /// Appends `text` with a one-byte length prefix, truncating it to 255 bytes.
     package mutating func append(shortString text: some Sequence<UInt8>) {
         let bytes = [UInt8](text.prefix(255))
         append(UInt8(bytes.count))

@@ -1,4 +1,4 @@
-/// The statements that a replica asks before it wants the binlog; all else is `unknown`.
+/// The queries that a replica sends before it requests the binlog. Anything else is `unknown`.
 enum ReplicaQuery: Equatable {
     /// `SELECT UNIX_TIMESTAMP()`
     case unixTimestamp
@@ -8,16 +8,16 @@ enum ReplicaQuery: Equatable {
     case showVariable(String)
     /// `SET @name = …, …`
     case set([Assignment])
-    /// `SET NAMES …`: every answer is ASCII, so it changes nothing.
+    /// `SET NAMES …`, which has no effect because every response is ASCII.
     case setNames
     case unknown
 
     enum Expression: Equatable {
-        /// Nil is NULL.
+        /// A literal, with nil for NULL.
         case literal(String?)
-        /// Named in lower case.
+        /// A user variable's lowercase name.
         case userVariable(String)
-        /// Named in lower case, without its scope.
+        /// A system variable's lowercase name, without the scope.
         case systemVariable(String)
     }
 
@@ -33,7 +33,7 @@ enum ReplicaQuery: Equatable {
     }
 }
 
-/// Reads a statement from front to back; a method that returns nil or false may have read part of what it tried.
+/// Scans a statement from left to right. A method that returns nil or false may have consumed some input.
 private struct Scanner {
     private var rest: Substring
 
@@ -97,7 +97,7 @@ private struct Scanner {
         return .literal(String(number))
     }
 
-    /// The text up to the closing quote; a doubled quote or a backslash stands for what follows it.
+    /// Reads up to the closing quote, resolving doubled quotes and backslash escapes.
     private mutating func quoted() -> ReplicaQuery.Expression? {
         var text = ""
         while let character = rest.popFirst() {
@@ -131,7 +131,7 @@ private struct Scanner {
         return true
     }
 
-    /// Skips `word`, given in lower case, when it stands here as a whole.
+    /// Consumes `word`, given in lowercase, if it is the next whole word.
     private mutating func skip(word: String) -> Bool {
         skipSpaces()
         let here = rest.prefix { $0.isLetter || $0 == "_" }

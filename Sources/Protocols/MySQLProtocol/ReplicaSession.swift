@@ -1,38 +1,38 @@
-/// The server's side of a connection with a MariaDB replica, up to the point where the binlog flows.
+/// The server side of a connection from a MariaDB replica, up to the start of the binlog stream.
 ///
-/// Greeted → (handshake response) → [asked for another plugin → (its answer)] → taking commands → (COM_BINLOG_DUMP) → dumping → closed.
-/// From `startDump` on the driver writes the stream itself, and goes on handing in what the replica sends.
+/// Greeted → (handshake response) → [auth switch requested → (response)] → accepting commands → (COM_BINLOG_DUMP) → dumping → closed.
+/// After `startDump` the driver writes the stream itself, but continues to pass in the replica's packets.
 ///
-/// Made for the I/O thread of MariaDB 10.6 and later with GTIDs; a replica's connection must not ask for TLS
+/// Supports the I/O thread of MariaDB 10.6 and later with GTIDs. The replica must not request TLS
 /// (`master_ssl=0`, and from 11.4 on `master_ssl_verify_server_cert=0`).
 ///
 /// Source: https://mariadb.com/kb/en/5-slave-registration/
 package struct ReplicaSession: Sendable {
-    /// What the driver has to do, in order.
+    /// An action for the driver, which must perform actions in order.
     package enum Action: Equatable, Sendable {
-        /// Write these bytes: whole packets.
+        /// Write these complete packets.
         case send([UInt8])
-        /// Send events from here on, each as `PacketWriter.event` frames it.
+        /// Start sending events, each framed by `PacketWriter.event`.
         case startDump(DumpRequest)
-        /// Write what is left to write, then close.
+        /// Flush pending output, then close the connection.
         case disconnect(Problem)
     }
 
-    /// Why a connection ends.
+    /// The reason for closing a connection.
     package enum Problem: Equatable, Sendable, CustomStringConvertible {
-        /// The replica said good-bye.
+        /// The replica sent COM_QUIT.
         case quit
         case accessDenied
-        /// The replica can't be served; it was told why.
+        /// The replica's request cannot be served, and it was sent this error.
         case refused(ERRPacket)
-        /// A packet that can't be read in this state.
+        /// A packet cannot be parsed in the current state.
         case malformedPacket
-        /// A packet with another sequence number than its turn.
+        /// A packet has an unexpected sequence number.
         case outOfSequence
 
         package var description: String {
             switch self {
-            case .quit: "the replica said good-bye"
+            case .quit: "the replica closed the connection"
             case .accessDenied: "access denied"
             case .refused(let error): "refused: \(error)"
             case .malformedPacket: "a packet that can't be read"
@@ -41,12 +41,12 @@ package struct ReplicaSession: Sendable {
         }
     }
 
-    /// Proves that `response` was made from the user's password and `salt`, as mysql_native_password does.
+    /// Checks that `response` was computed from the user's password and `salt`, as mysql_native_password specifies.
     package typealias Verify = @Sendable (_ user: [UInt8], _ salt: [UInt8], _ response: [UInt8]) -> Bool
 
-    /// The longest packet that is read, in bytes: give it to the connection's `PacketReader`.
+    /// The largest accepted payload. Pass it to the connection's `PacketReader`.
     package static let payloadBytesMax = 64 << 10
-    /// `longPassword` also says that no MariaDB extensions are.
+    /// `longPassword` also signals that MariaDB's extended capabilities are not supported.
     private static let capabilities: Capabilities = [
         .longPassword, .foundRows, .longFlag, .connectWithDatabase, .protocol41, .transactions, .secureConnection, .pluginAuth,
     ]
@@ -56,8 +56,8 @@ package struct ReplicaSession: Sendable {
     private enum State {
         case idle
         case greeted
-        case askedForPlugin(user: [UInt8])
-        case takingCommands
+        case authSwitchRequested(user: [UInt8])
+        case acceptingCommands
         case dumping
         case closed
     }
@@ -78,9 +78,9 @@ package struct ReplicaSession: Sendable {
     private var state = State.idle
 
     /// - Parameters:
-    ///   - serverVersion: like `10.11.19-MariaDB-ddbnode`; a replica chooses its questions by it.
+    ///   - serverVersion: for example `10.11.19-MariaDB-ddbnode`. The replica chooses its queries by this version.
     ///   - salt: 20 random bytes, none of them zero.
-    ///   - masterServerID: what the replica is told `server_id` is; it must not be its own.
+    ///   - masterServerID: the `server_id` reported to the replica. It must differ from the replica's own.
     package init(serverVersion: String, connectionID: UInt32, salt: [UInt8], masterServerID: UInt32, verify: @escaping Verify) {
         // Replicas before MariaDB 11 expect the prefix on any version from 10 on.
         greeting = Greeting(serverVersion: "5.5.5-\(serverVersion)", connectionID: connectionID, salt: salt, capabilities: Self.capabilities)
@@ -94,29 +94,28 @@ package struct ReplicaSession: Sendable {
         ]
     }
 
-    /// The replica has shown that it knows the password.
     package var isAuthenticated: Bool {
         switch state {
-        case .idle, .greeted, .askedForPlugin, .closed: false
-        case .takingCommands, .dumping: true
+        case .idle, .greeted, .authSwitchRequested, .closed: false
+        case .acceptingCommands, .dumping: true
         }
     }
 
-    /// The replica connected.
+    /// Sends the greeting. Call this once the replica has connected.
     package mutating func started() -> [Action] {
         guard case .idle = state else { preconditionFailure("started() is called once") }
         state = .greeted
         return [.send(PacketWriter.framed(greeting.payload, sequence: 0))]
     }
 
-    /// A packet came; `now` is in seconds since 1970.
+    /// Handles a packet from the replica. `now` is Unix time in seconds.
     package mutating func received(payload: UnsafeRawBufferPointer, sequence: UInt8, now: Int64) -> [Action] {
         switch state {
         case .idle: preconditionFailure("started() comes first")
         case .closed: return []
         case .greeted: return inSequence(sequence, 1) { $0.receivedHandshake(payload) }
-        case .askedForPlugin(let user): return inSequence(sequence, 3) { $0.authenticated(user: user, response: [UInt8](payload), sequence: 4) }
-        case .takingCommands: return inSequence(sequence, 0) { $0.receivedCommand(payload, now: now) }
+        case .authSwitchRequested(let user): return inSequence(sequence, 3) { $0.authenticated(user: user, response: [UInt8](payload), sequence: 4) }
+        case .acceptingCommands: return inSequence(sequence, 0) { $0.receivedCommand(payload, now: now) }
         case .dumping: return receivedWhileDumping(payload)
         }
     }
@@ -136,7 +135,7 @@ package struct ReplicaSession: Sendable {
     private mutating func receivedHandshake(_ payload: UnsafeRawBufferPointer) -> [Action] {
         guard let response = try? HandshakeResponse(payload: payload) else { return closed(.malformedPacket) }
         guard response.plugin.map({ $0.elementsEqual(Greeting.plugin.utf8) }) ?? true else {
-            state = .askedForPlugin(user: response.user)
+            state = .authSwitchRequested(user: response.user)
             return [.send(PacketWriter.framed(AuthSwitch(plugin: Greeting.plugin, data: greeting.salt + [0]).payload, sequence: 2))]
         }
         return authenticated(user: response.user, response: response.auth, sequence: 2)
@@ -148,7 +147,7 @@ package struct ReplicaSession: Sendable {
             let error = ERRPacket(code: 1045, state: "28000", message: "Access denied for user '\(name)': the password is wrong")
             return closed(.accessDenied, after: [.send(PacketWriter.framed(error.payload, sequence: sequence))])
         }
-        state = .takingCommands
+        state = .acceptingCommands
         return [.send(PacketWriter.framed(OKPacket().payload, sequence: sequence))]
     }
 
@@ -173,13 +172,13 @@ package struct ReplicaSession: Sendable {
         }
     }
 
-    /// The fields say what SHOW SLAVE HOSTS would list; the server's number comes again with the dump's request.
+    /// Validates and discards COM_REGISTER_SLAVE. Its fields serve only SHOW SLAVE HOSTS, and the dump request repeats the server ID.
     private mutating func registered(_ body: UnsafeRawBufferPointer) -> [Action] {
         var reader = PayloadReader(body)
         do {
             _ = try reader.integer(UInt32.self)
             for _ in ["host", "user", "password"] { _ = try reader.shortString() }
-            // Port, rank, and the master's number.
+            // Port, rank and master ID.
             _ = try reader.bytes(2 + 4 + 4)
         } catch {
             return closed(.malformedPacket)
@@ -200,7 +199,7 @@ package struct ReplicaSession: Sendable {
         }
     }
 
-    /// A semi-sync acknowledgement changes nothing here: what is shipped to this replica is committed already.
+    /// Semi-sync acknowledgements are ignored, because everything sent to this replica is already committed.
     private mutating func receivedWhileDumping(_ payload: UnsafeRawBufferPointer) -> [Action] {
         switch payload.first {
         case Command.semiSyncAck: []

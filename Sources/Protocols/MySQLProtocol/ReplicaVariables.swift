@@ -1,19 +1,19 @@
 import ClusterModel
 
-/// What a replica tells of itself before it wants the binlog: by user variables, which it sets and reads like any other client.
+/// The user variables that a replica sets and reads, like any other client, before it requests the binlog.
 package struct ReplicaVariables: Sendable {
-    /// Those that a dump goes by; all else is the database's business.
+    /// The variables that control a dump. All others are left to the database.
     private static let names: Set<String> = [
         "master_heartbeat_period", "master_binlog_checksum", "mariadb_slave_capability", "slave_connect_state", "slave_gtid_strict_mode",
         "slave_gtid_ignore_duplicates", "slave_until_gtid", "rpl_semi_sync_slave", "slave_uuid",
     ]
-    /// A commit must not wait for a stranger, nor be let through by one.
+    /// This variable is never passed on: an external replica must neither delay a commit nor acknowledge one.
     private static let semiSync = "rpl_semi_sync_slave"
     private static let valueBytesMax = 16 << 10
 
     package enum Answer: Equatable, Sendable {
         case ok
-        /// One row of one column.
+        /// A result with one row and one column.
         case value(column: String, String?)
     }
 
@@ -21,7 +21,7 @@ package struct ReplicaVariables: Sendable {
 
     package init() {}
 
-    /// Nil where it is no such question.
+    /// Answers a statement about replication variables. Returns nil for any other statement.
     package mutating func answer(to sql: [UInt8]) -> Answer? {
         guard sql.count < Self.valueBytesMax, sql.contains(UInt8(ascii: "@")) else { return nil }
         switch ReplicaQuery(String(decoding: sql, as: UTF8.self)) {
@@ -39,12 +39,12 @@ package struct ReplicaVariables: Sendable {
         switch expression {
         case .literal(let text): text
         case .userVariable(let name): values[name] ?? nil
-        // All that replicas take over from the server.
+        // `binlog_checksum` is the only system variable that replicas copy from the server.
         case .systemVariable(let name): name == "binlog_checksum" ? "CRC32" : nil
         }
     }
 
-    /// Says the same to a database.
+    /// The SET statements that replay these variables on a database connection.
     package var statements: [String] {
         values.filter { $0.key != Self.semiSync }.sorted { $0.key < $1.key }.map { name, value in
             let digits = value.map { $0.utf8.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() }

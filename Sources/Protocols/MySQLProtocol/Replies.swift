@@ -1,4 +1,4 @@
-/// "Done": a statement that returns no rows succeeded.
+/// The response to a successful statement that returns no rows.
 ///
 /// Source: https://mariadb.com/kb/en/ok_packet/
 package struct OKPacket: Sendable, Equatable {
@@ -7,7 +7,7 @@ package struct OKPacket: Sendable, Equatable {
     package var status: UInt16
     package var warnings: UInt16
 
-    /// The status bit of a session that commits each statement by itself.
+    /// The status flag of a session in autocommit mode.
     package static let autocommit: UInt16 = 0x0002
 
     package init(affectedRows: UInt64 = 0, lastInsertID: UInt64 = 0, status: UInt16 = autocommit, warnings: UInt16 = 0) {
@@ -17,7 +17,7 @@ package struct OKPacket: Sendable, Equatable {
         self.warnings = warnings
     }
 
-    /// Nil when `payload` is something else; text and session state after the fields are left out.
+    /// Returns nil if `payload` is a different kind of packet. Ignores the info text and session state after the fixed fields.
     package init?(payload: UnsafeRawBufferPointer) {
         var reader = PayloadReader(payload)
         guard (try? reader.integer(UInt8.self)) == 0, let rows = try? reader.lengthEncodedInteger(), let id = try? reader.lengthEncodedInteger(),
@@ -36,14 +36,14 @@ package struct OKPacket: Sendable, Equatable {
     }
 }
 
-/// "Refused", with a number, a class of five characters and words.
+/// An error response, with an error code, a SQLSTATE and a message.
 ///
 /// Source: https://mariadb.com/kb/en/err_packet/
 package struct ERRPacket: Sendable, Equatable, CustomStringConvertible {
     package var code: UInt16
-    /// Five characters; HY000 where the sender gave none.
+    /// The five-character SQLSTATE; HY000 if the sender gave none.
     package var state: String
-    /// In the character set of the client's replies.
+    /// The message, encoded in the client's result character set.
     package var bytes: [UInt8]
     package var message: String { String(decoding: bytes, as: UTF8.self) }
 
@@ -58,7 +58,7 @@ package struct ERRPacket: Sendable, Equatable, CustomStringConvertible {
 
     package init(code: UInt16, state: String, bytes: [UInt8]) { (self.code, self.state, self.bytes) = (code, state, bytes) }
 
-    /// Nil when `payload` is something else.
+    /// Returns nil if `payload` is a different kind of packet.
     package init?(payload: UnsafeRawBufferPointer) {
         var reader = PayloadReader(payload)
         guard (try? reader.integer(UInt8.self)) == 0xff, let code = try? reader.integer(UInt16.self) else { return nil }
@@ -81,12 +81,12 @@ package struct ERRPacket: Sendable, Equatable, CustomStringConvertible {
     package var description: String { "error \(code) (\(state)): \(message)" }
 }
 
-/// The end of a list of columns or rows, or of a dump that does not wait.
+/// The end of a list of columns or rows, or of a non-blocking dump.
 ///
 /// Source: https://mariadb.com/kb/en/eof_packet/
 package enum EOFPacket {
     package static let payload: [UInt8] = [0xfe, 0x00, 0x00, 0x02, 0x00]
 
-    /// True when `payload` is one: the same first byte on a longer payload means something else.
+    /// Whether `payload` is an EOF packet. A longer payload with the same first byte is not.
     package static func matches(_ payload: UnsafeRawBufferPointer) -> Bool { payload.first == 0xfe && payload.count < 9 }
 }

@@ -1,57 +1,57 @@
-/// A part of a row that is too large to be handed over whole.
+/// A part of a row that is too large to be delivered whole.
 package enum RowPart {
     /// A field that is SQL NULL.
     case null
-    /// A value begins; so many bytes follow.
+    /// The start of a value of this length.
     case value(bytes: UInt64)
     case bytes(UnsafeRawBufferPointer)
     case valueEnds
-    /// All of its fields came.
+    /// All fields of the row have arrived.
     case rowEnds
 }
 
-/// Reads a row of the text protocol that comes piece by piece, and holds nothing of it.
+/// A streaming parser for one text-protocol row, which buffers none of the row's data.
 package struct RowParts: Sendable {
-    private enum Place {
+    private enum State {
         case betweenFields
-        /// In the length of a value: its bytes so far, how many of them there were, and how many there are.
+        /// Inside a length prefix: its value so far, the number of bytes read, and its total number of bytes.
         case length(UInt64, read: Int, of: Int)
         case value(left: UInt64)
     }
 
     private let count: Int
     private var fields = 0
-    private var place = Place.betweenFields
+    private var state = State.betweenFields
 
-    /// `count`: how many fields the row has.
+    /// `count` is the number of fields in the row.
     package init(count: Int) { self.count = count }
 
-    /// Every field came.
+    /// Whether all fields have arrived.
     package var isWhole: Bool { fields == count }
 
-    /// Takes the next piece. False where this is no row.
+    /// Parses the next chunk. Returns false if the bytes are not a valid row.
     package mutating func take(_ piece: UnsafeRawBufferPointer, _ body: (RowPart) -> Void) -> Bool {
         var rest = piece
         while let first = rest.first {
-            switch place {
+            switch state {
             case .value(let left):
                 let part = UnsafeRawBufferPointer(rebasing: rest.prefix(Int(clamping: left)))
                 body(.bytes(part))
                 rest = UnsafeRawBufferPointer(rebasing: rest[part.count...])
-                goOn(left - UInt64(part.count), body)
+                continueValue(left - UInt64(part.count), body)
                 continue
             case .length(let value, let read, let bytes):
                 let value = value | UInt64(first) << (8 * UInt64(read))
-                if read + 1 < bytes { place = .length(value, read: read + 1, of: bytes) } else { begin(value, body) }
+                if read + 1 < bytes { state = .length(value, read: read + 1, of: bytes) } else { begin(value, body) }
             case .betweenFields:
                 guard fields < count else { return false }
                 switch first {
                 case 0xfb:
                     body(.null)
                     fieldEnded(body)
-                case 0xfc: place = .length(0, read: 0, of: 2)
-                case 0xfd: place = .length(0, read: 0, of: 3)
-                case 0xfe: place = .length(0, read: 0, of: 8)
+                case 0xfc: state = .length(0, read: 0, of: 2)
+                case 0xfd: state = .length(0, read: 0, of: 3)
+                case 0xfe: state = .length(0, read: 0, of: 8)
                 case 0xff: return false
                 default: begin(UInt64(first), body)
                 }
@@ -63,12 +63,12 @@ package struct RowParts: Sendable {
 
     private mutating func begin(_ bytes: UInt64, _ body: (RowPart) -> Void) {
         body(.value(bytes: bytes))
-        goOn(bytes, body)
+        continueValue(bytes, body)
     }
 
-    private mutating func goOn(_ left: UInt64, _ body: (RowPart) -> Void) {
-        guard left == 0 else { return place = .value(left: left) }
-        place = .betweenFields
+    private mutating func continueValue(_ left: UInt64, _ body: (RowPart) -> Void) {
+        guard left == 0 else { return state = .value(left: left) }
+        state = .betweenFields
         body(.valueEnds)
         fieldEnded(body)
     }

@@ -1,20 +1,20 @@
 package import ClusterModel
 
-/// What the server tells of the session's changes, where the session has asked for it (`session_track_…`).
+/// The session state changes that the server reports if the session enabled tracking (`session_track_…`).
 ///
 /// Source: https://mariadb.com/kb/en/ok_packet/#session-state-info
 package struct SessionChange: Sendable, Equatable {
     /// The transaction that the statement committed.
     package var gtid: GTID?
     package var sqlMode: String?
-    /// Other variables that the session has asked to be told of, with their values.
+    /// The other tracked variables that changed, with their new values.
     package var variables: [String: String] = [:]
-    /// The database that the session is in now; empty for none.
+    /// The new current database; empty if none is selected.
     package var schema: [UInt8]?
-    /// Something of the session changed: a variable, a temporary table, a prepared statement, …
+    /// Whether any session state changed, such as a variable, a temporary table or a prepared statement.
     package var isAny = false
 
-    /// All of it, as it came.
+    /// The complete session state information, unparsed.
     package var told: [UInt8] = []
 
     package enum Kind {

@@ -1,6 +1,6 @@
 /// One column of a result set, as MariaDB describes it.
 package struct ColumnDefinition: Sendable, Equatable {
-    /// All that the server told of it, as it came: where it is from, and what extensions add.
+    /// The raw column definition packet, including the column's origin and any extended metadata.
     package let payload: [UInt8]
     private let nameBytes: Range<Int>
     package var name: ArraySlice<UInt8> { payload[nameBytes] }
@@ -10,23 +10,23 @@ package struct ColumnDefinition: Sendable, Equatable {
     package let flags: UInt16
     /// 63 is `binary`: for string types, bytes rather than text.
     package let charset: UInt16
-    /// The longest value, in bytes.
+    /// The maximum length of a value, in bytes.
     package let length: UInt32
     package let decimals: UInt8
 }
 
-/// How one result of a statement ended.
+/// The contents of the OK packet that ends one result of a statement.
 package struct StatementEnd: Sendable, Equatable {
     package var affected: UInt64 = 0
     package var insertID: UInt64 = 0
     package var warnings: UInt16 = 0
     package var status: ServerStatus = []
-    /// What it did, in words: `Rows matched: 1  Changed: 1  Warnings: 0`.
+    /// The human-readable summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
     package var info: [UInt8] = []
     package var session = SessionChange()
 }
 
-/// What the server says of the session with each end.
+/// The session status flags that the server sends at the end of each result.
 @usableFromInline package struct ServerStatus: OptionSet, Sendable {
     @usableFromInline package let rawValue: UInt16
     @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
@@ -35,78 +35,78 @@ package struct StatementEnd: Sendable, Equatable {
     package static let autocommit = ServerStatus(rawValue: 0x0002)
     /// Another result of the same request follows.
     package static let moreResults = ServerStatus(rawValue: 0x0008)
-    /// The rows are fetched by and by.
+    /// A cursor is open, so rows must be fetched with COM_STMT_FETCH.
     package static let cursorExists = ServerStatus(rawValue: 0x0040)
-    /// Of a cursor: there are no more.
+    /// The cursor has no more rows.
     package static let lastRowSent = ServerStatus(rawValue: 0x0080)
     /// The session's `sql_mode` has NO_BACKSLASH_ESCAPES. Drivers escape values by this flag.
     package static let noBackslashEscapes = ServerStatus(rawValue: 0x0200)
     package static let inReadOnlyTransaction = ServerStatus(rawValue: 0x2000)
     /// The session's `sql_mode` has ANSI_QUOTES.
     package static let ansiQuotes = ServerStatus(rawValue: 0x8000)
-    /// A `SessionChange` came along.
+    /// The packet includes a `SessionChange`.
     package static let sessionChanged = ServerStatus(rawValue: 0x4000)
 }
 
-/// What a statement takes and gives, as the server tells when it prepares it.
+/// A statement's parameters and result columns, as the server reports them when it prepares the statement.
 package struct PreparedStatement: Sendable, Equatable {
-    /// By which the server knows it, on this connection.
+    /// The server's statement ID, valid only on this connection.
     package var id: UInt32 = 0
     package var parameters: [ColumnDefinition] = []
     package var columns: [ColumnDefinition] = []
     package var warnings: UInt16 = 0
-    /// Where its tables are, unless their names say so; nil: it was prepared outside of any database.
+    /// The database that resolves unqualified table names, or nil if none was selected when the statement was prepared.
     package var database: [UInt8]?
 
     package init() {}
 }
 
-/// What the client's side has to know to run statements on a server.
+/// The client-side state machine that parses a server's responses to statements.
 ///
-/// Idle → (request sent) → awaiting → columns → rows → awaiting, while more results follow, or idle. The login must have agreed on
-/// CLIENT_PROTOCOL_41 and CLIENT_DEPRECATE_EOF: the end of a result set then tells what an OK packet tells.
+/// Idle → (request sent) → awaiting → columns → rows → awaiting, while more results follow, or idle. The handshake must have negotiated
+/// CLIENT_PROTOCOL_41 and CLIENT_DEPRECATE_EOF, so that a result set ends with an OK packet.
 ///
 /// Sources: https://mariadb.com/kb/en/com_query/ https://mariadb.com/kb/en/result-set-packets/
 package struct StatementReply: Sendable {
-    /// What the packet was.
+    /// The meaning of a received packet.
     package enum Step: Sendable, Equatable {
-        /// A part of the columns' description: more must come before it means something.
+        /// The packet is part of the column metadata, and more must follow.
         case partial
-        /// The columns are known.
+        /// The column metadata is complete.
         case columns([ColumnDefinition])
-        /// The payload is a row: of text, as `RowFields` reads it, or binary.
+        /// The payload is a binary row, or a text row that `RowFields` can read.
         case row
         case prepared(PreparedStatement)
         case ended(StatementEnd)
         case failed(ERRPacket)
-        /// The statement reads a file of that name, which is to be sent; its end follows.
+        /// The server requests this file for LOAD DATA LOCAL. The statement's result follows once the file is sent.
         case wantsFile([UInt8])
-        /// The packet makes no sense here: the connection can't be used any more.
+        /// The packet is invalid in this state, so the connection is unusable.
         case unintelligible
-        /// How far a long statement is; the payload says it.
+        /// The payload is a progress report for a long-running statement.
         case progress
     }
 
-    /// What kind of request the next reply is to.
+    /// The kind of request that the next response answers.
     package enum Request: Sendable {
         case query
-        /// COM_STMT_EXECUTE, of a statement whose results were last described so: then the server need not do so again.
+        /// COM_STMT_EXECUTE, with the statement's cached column metadata, which the server may then omit.
         case execution([ColumnDefinition])
         case preparation
-        /// The next rows of a cursor: they come at once.
+        /// COM_STMT_FETCH, whose response starts directly with rows.
         case fetch
-        /// Definitions of columns, each with the column's default value behind it.
+        /// COM_FIELD_LIST, whose response has column definitions, each followed by the column's default value.
         case fieldList
     }
 
-    /// CLIENT_DEPRECATE_EOF, which the login must ask for.
+    /// CLIENT_DEPRECATE_EOF, which the handshake must request.
     package static let neededCapability: UInt = 1 << 24
-    /// The longest payload of a reply: the largest `max_allowed_packet` that a server may have, and a little.
+    /// The largest payload of a response: the maximum `max_allowed_packet` plus a margin.
     package static let payloadBytesMax = (1 << 30) + (1 << 20)
-    /// More than anybody asks for, though MariaDB has no limit of its own; a list that is longer is no list of columns.
+    /// A sanity limit far above any real column count. MariaDB has no limit of its own.
     private static let columnsMax: UInt64 = 1 << 20
 
-    /// No error but a report of how far a long statement is, for logins that ask for them.
+    /// The error code that marks a progress report, which is sent only to clients that requested them.
     private static let progressCode: UInt16 = 0xffff
 
     private enum State { case awaiting, columns(left: Int), rows, preparedParts(left: Int) }
@@ -120,7 +120,7 @@ package struct StatementReply: Sendable {
 
     package init() {}
 
-    /// Between two replies.
+    /// Sets the kind of the next response. Call this only between responses.
     package mutating func expect(_ request: Request) {
         self.request = request
         switch request {
@@ -129,12 +129,12 @@ package struct StatementReply: Sendable {
         }
     }
 
-    /// A row may come in pieces now.
+    /// Whether the parser expects rows, which may be delivered in chunks.
     package var isInRows: Bool { if case .rows = state { true } else { false } }
 
     private var isBinary: Bool { if case .query = request { false } else { true } }
 
-    /// A packet of the reply came.
+    /// Parses the next packet of the response.
     package mutating func received(_ payload: UnsafeRawBufferPointer) -> Step {
         guard let first = payload.first else { return .unintelligible }
         switch state {
@@ -152,11 +152,11 @@ package struct StatementReply: Sendable {
         }
         if first == 0xff { return failed(payload) }
         var reader = PayloadReader(payload)
-        // Only where the login allowed it.
+        // The server sends this only if the handshake enabled local files.
         if first == 0xfb { return .wantsFile([UInt8](payload.dropFirst())) }
         guard let count = try? reader.lengthEncodedInteger(), (1...Self.columnsMax).contains(count) else { return .unintelligible }
         columnCount = Int(count)
-        // Where the login agreed on it, a byte says whether the columns are described again.
+        // If metadata caching was negotiated, one byte says whether column definitions follow.
         if reader.rest.elementsEqual([0]), case .execution(let known) = request, known.count == columnCount {
             state = .rows
             return .columns(known)
@@ -167,7 +167,7 @@ package struct StatementReply: Sendable {
         return .partial
     }
 
-    /// The statement's number, how many columns and parameters are described behind it, a zero byte, the warnings.
+    /// Parses COM_STMT_PREPARE_OK: statement ID, column count, parameter count, a zero byte and warning count.
     private mutating func receivedPreparation(_ payload: UnsafeRawBufferPointer) -> Step {
         var reader = PayloadReader(payload)
         prepared = PreparedStatement()
@@ -212,7 +212,7 @@ package struct StatementReply: Sendable {
     }
 
     private mutating func receivedRow(_ payload: UnsafeRawBufferPointer, _ first: UInt8) -> Step {
-        // A row may begin with 0xfe, too, but only one that is longer than a packet.
+        // A row can also start with 0xfe, but only if it is longer than one packet.
         if first == 0xfe, payload.count < Packet.payloadBytesMax { return ended(payload) }
         if first == 0xff { return failed(payload) }
         if case .fieldList = request { return .row }
@@ -239,12 +239,12 @@ extension ColumnDefinition {
     package init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
         self.payload = [UInt8](payload)
         var reader = PayloadReader(payload)
-        // Catalogue, schema, the table's alias, the table; the column's own name follows its alias.
+        // Skip the catalog, schema, table alias and table. The column's alias comes next, then its original name.
         for _ in 0..<4 { _ = try reader.lengthEncodedString() }
         let name = try reader.lengthEncodedString()
         let end = payload.count - reader.rest.count
         nameBytes = end - name.count..<end
-        // Counted from the end: what stands between depends on the extensions that the login agreed on.
+        // Read the fixed fields from the end, because the fields before them depend on the negotiated extensions.
         reader = PayloadReader(UnsafeRawBufferPointer(rebasing: reader.rest.suffix(Self.fixedBytes)))
         charset = try reader.integer(UInt16.self)
         length = try reader.integer(UInt32.self)
@@ -253,9 +253,9 @@ extension ColumnDefinition {
         decimals = try reader.integer(UInt8.self)
     }
 
-    /// The definition as it goes to a client: with what extensions add, where it knows them (`extendedMetadata`), or without.
+    /// Returns the definition for a client, with the extended metadata field only if the client supports `extendedMetadata`.
     package func payload(isExtended: Bool) -> [UInt8] {
-        // The column's real name follows its alias; what stands between that and the fixed part is the extensions'.
+        // The original name follows the alias. Extended metadata lies between that name and the fixed fields.
         let extensions = payload.withUnsafeBytes { bytes in
             var reader = PayloadReader(UnsafeRawBufferPointer(rebasing: bytes[nameBytes.upperBound...]))
             _ = try? reader.lengthEncodedString()
@@ -266,7 +266,7 @@ extension ColumnDefinition {
         return payload[..<extensions] + (isExtended ? [0] : []) + payload[end...]
     }
 
-    /// The same for a definition that stands before a default value; nil where it is none.
+    /// Like `payload(isExtended:)`, for a COM_FIELD_LIST definition, which ends with a default value. Returns nil if it is malformed.
     package static func listed(_ payload: UnsafeRawBufferPointer, isExtended: Bool) -> [UInt8]? {
         var reader = PayloadReader(payload)
         do {
@@ -274,7 +274,7 @@ extension ColumnDefinition {
             let before = payload.count - reader.rest.count
             var extended = reader
             _ = try extended.lengthEncodedString()
-            // Only behind the extensions does the fixed part fit.
+            // Extended metadata is present if the fixed fields parse correctly after it.
             var probe = extended
             let hasExtensions =
                 (try? probe.lengthEncodedString().count) == fixedBytes && (probe.rest.first == 0xfb || (try? probe.lengthEncodedString()) != nil)
@@ -285,10 +285,10 @@ extension ColumnDefinition {
         }
     }
 
-    /// A column of text that is no table's.
+    /// Creates a text column that belongs to no table.
     package init(text name: String) {
         var bytes: [UInt8] = []
-        // Catalogue, schema, table, its real name; the column's name, and its real name, which an expression has none of.
+        // Catalog, schema, table alias, table, column alias, and the original column name, which is empty for an expression.
         for text in ["def", "", "", "", name, ""] { bytes.append(lengthEncoded: Array(text.utf8)) }
         bytes.append(UInt8(Self.fixedBytes))
         (charset, length, type, flags, decimals) = (Self.utf8, 1024, Self.varString, 0, 0)
@@ -306,7 +306,7 @@ extension ColumnDefinition {
 }
 
 extension StatementEnd {
-    /// An OK packet, under either of its first bytes.
+    /// Parses an OK packet that starts with either 0x00 or 0xfe.
     init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
         var reader = PayloadReader(payload)
         _ = try reader.integer(UInt8.self)
@@ -323,7 +323,7 @@ extension StatementEnd {
 
 /// The fields of one row of the text protocol.
 package enum RowFields {
-    /// A row that is no table's; nil is NULL.
+    /// Encodes the values as a row, with nil for NULL.
     package static func payload(of values: [[UInt8]?]) -> [UInt8] {
         var bytes: [UInt8] = []
         for value in values {
@@ -332,7 +332,7 @@ package enum RowFields {
         return bytes
     }
 
-    /// Calls `body` with each field in turn, nil for SQL NULL. The payload was a `.row`.
+    /// Calls `body` with each field in order, passing nil for NULL. The payload must have been accepted as a `.row`.
     @inline(__always)
     package static func forEach(_ payload: UnsafeRawBufferPointer, _ body: (UnsafeRawBufferPointer?) -> Void) {
         var offset = 0
@@ -348,7 +348,7 @@ package enum RowFields {
         }
     }
 
-    /// Whether the payload is just so many fields.
+    /// Whether the payload consists of exactly `count` fields.
     package static func isWhole(_ payload: UnsafeRawBufferPointer, count: Int) -> Bool {
         var offset = 0
         var fields = 0

@@ -1,9 +1,9 @@
-/// Rows of text as a server sends them to a client that knows EOF packets.
+/// A text-protocol result set for a client that expects EOF packets.
 ///
 /// Source: https://mariadb.com/kb/en/result-set-packets/
 package struct TextResultSet: Sendable, Equatable {
     package var columns: [String]
-    /// As many values a row as there are columns; nil is NULL.
+    /// Each row has one value per column, with nil for NULL.
     package var rows: [[[UInt8]?]]
 
     package init(columns: [String], rows: [[[UInt8]?]]) {
@@ -11,7 +11,7 @@ package struct TextResultSet: Sendable, Equatable {
         self.rows = rows
     }
 
-    /// The packets, framed; `sequence` counts on.
+    /// Returns the framed packets, and increments `sequence` for each.
     package func framed(sequence: inout UInt8) -> [UInt8] {
         var output: [UInt8] = []
         var count: [UInt8] = []
