@@ -1,11 +1,11 @@
 package import ClusterModel
 
-/// The events that a dump makes up: they stand in no file, tell its reader where it is, and carry a CRC32 like all others.
+/// Events that a dump generates to report its position to the reader. They occur in no file, but carry a CRC32 like all other events.
 package enum ArtificialEvent {
-    /// Says that what follows comes from `file` at `position` (4 is the first event's).
+    /// Announces that the following events come from `file` at `position`. A file's first event is at position 4.
     ///
-    /// A replica that reconnects takes another file's name, or another `serverID`, for a master that crashed in the middle of what it sent last:
-    /// keep both over reconnects.
+    /// Keep `file` and `serverID` stable across reconnects. If either changes, the replica assumes that the master crashed partway through
+    /// the last data that it sent.
     ///
     /// Source: https://mariadb.com/kb/en/rotate_event/
     package static func rotate(file: String, position: UInt64, serverID: UInt32, checksum: Checksum) -> [UInt8] {
@@ -15,20 +15,20 @@ package enum ArtificialEvent {
         }
     }
 
-    /// Says that the sender is alive and has nothing past `position` of `file`.
+    /// Announces that the sender is alive and has nothing beyond `position` in `file`.
     ///
-    /// A MariaDB replica breaks the connection (error 1623) unless `file` is the name in the last rotate event it got and `position` is not below
-    /// where it thinks it is: at that event's position, from which every other event moved it on by its length, or to its end position if that is
-    /// further. A position that is too high does no harm, so `UInt32.max` serves as long as a rotate event comes before that count passes 4 GiB.
+    /// A MariaDB replica disconnects (error 1623) unless `file` matches the last rotate event and `position` is at least its own position.
+    /// That position starts at the rotate event's, and each event advances it by its length, or to its end position if that is greater. A
+    /// higher position is harmless, so `UInt32.max` works provided that a rotate event arrives before the replica's position passes 4 GiB.
     ///
-    /// It carries no artificial flag, as MariaDB's own doesn't.
+    /// Like MariaDB's own heartbeat, the event has no artificial flag.
     ///
     /// Source: https://mariadb.com/kb/en/heartbeat_log_event/
     package static func heartbeat(file: String, position: UInt32, serverID: UInt32, checksum: Checksum) -> [UInt8] {
         event(.heartbeat, flags: 0, serverID: serverID, endPosition: position, checksum: checksum) { $0.append(contentsOf: file.utf8) }
     }
 
-    /// Says which transactions came before the first that follows; `endPosition` is where that one begins in the file, 0 for unknown.
+    /// Lists the transactions that precede the next one in the stream. `endPosition` is that transaction's file offset, or 0 if unknown.
     ///
     /// Source: https://mariadb.com/kb/en/gtid_list_event/
     package static func gtidList(_ gtids: [GTID], serverID: UInt32, endPosition: UInt32 = 0, checksum: Checksum) -> [UInt8] {

@@ -1,11 +1,11 @@
-/// The event that names the oldest binlog file that crash recovery needs: every transaction of an earlier one is committed in the engine, durably.
+/// The event that names the oldest binlog file needed for crash recovery. All transactions in earlier files are durable in the engine.
 ///
 /// Source: https://mariadb.com/kb/en/binlog_checkpoint_event/
 package struct BinlogCheckpoint: Sendable, Equatable {
     /// The file's name, without its directory.
     package let file: String
 
-    /// Reads a whole event; throws `malformed` when the name does not fit its length.
+    /// Parses a complete event. Throws `malformed` if the name does not fit in the event.
     package init(event: UnsafeRawBufferPointer) throws(BinlogError) {
         let start = EventHeader.byteCount + 4
         guard let count = event.littleEndian(at: EventHeader.byteCount, as: UInt32.self), count > 0,

@@ -1,11 +1,11 @@
 package import ClusterModel
 
-/// The first transaction of an epoch: made by the node that becomes master, behind what its journal holds, before its database has applied that.
+/// The first transaction of an epoch. A new master appends it to its journal before its database has applied the earlier entries.
 ///
-/// It is a transaction like any other, so that every database applies it and has it in its binlog: a row of `ddbnode.epochs`. As with Raft's empty
-/// first entry, once enough nodes hold it, all that came before it is committed.
+/// It is an ordinary transaction that writes a row to `ddbnode.epochs`, so every database applies and logs it. As with Raft's no-op entry,
+/// everything before it is committed once a quorum has stored it.
 package enum EpochMarker {
-    /// The table that it writes to, as every cluster has it from its first start on.
+    /// The DDL for the marker's table, which every cluster has from bootstrap on.
     package static let tableDefinition = [
         "CREATE DATABASE IF NOT EXISTS ddbnode",
         """
@@ -14,7 +14,8 @@ package enum EpochMarker {
         """,
     ]
 
-    /// Its events, one behind the other, as they stand in a binlog file. `timestamp`: seconds since 1970. Nil where the writer's number is no master's.
+    /// Returns the marker's events in binlog file format, or nil if the GTID's server ID is not a master's. `timestamp` is Unix time in
+    /// seconds.
     package static func group(_ gtid: GTID, timestamp: UInt32, checksum: Checksum) -> [UInt8]? {
         guard let writer = gtid.writer else { return nil }
         let sql = "REPLACE INTO ddbnode.epochs VALUES (\(writer.epoch), \(writer.node), UTC_TIMESTAMP())"
@@ -32,7 +33,7 @@ package enum EpochMarker {
             $0.append(contentsOf: [UInt8](repeating: 0, count: 6))
         }
         add(.query) {
-            // Thread, duration; the database's length, error, length of the status variables; the database.
+            // Thread ID, execution time, database name length, error code, status variables length, and the empty database name.
             $0.append(littleEndian: UInt32(0))
             $0.append(littleEndian: UInt32(0))
             $0.append(UInt8(0))

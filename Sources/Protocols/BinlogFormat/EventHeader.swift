@@ -4,25 +4,26 @@
 package struct EventHeader: Sendable, Equatable {
     package static let byteCount = 19
 
-    /// Seconds since 1970 on the server that wrote it; 0 in artificial events.
+    /// The writer's Unix time in seconds; 0 in artificial events.
     package let timestamp: UInt32
     package let type: EventType
     /// The `server_id` of the server that wrote it.
     package let serverID: UInt32
-    /// The length of the whole event, header and checksum included. As the bytes say: not checked against any limit yet.
+    /// The event's declared length, including header and checksum. It is not validated until `checkLength` is called.
     package let eventBytes: Int
-    /// Where the next event begins in the writer's file, modulo 2^32; 0 in artificial events.
+    /// The offset of the next event in the writer's file, modulo 2^32; 0 in artificial events.
     package let endPosition: UInt32
     package let flags: UInt16
 
-    /// The file is being written, or its writer crashed. Only in a format description, and no part of its checksum.
+    /// The file is still being written, or its writer crashed. This flag occurs only in a format description and is excluded from its
+    /// checksum.
     package static let inUse: UInt16 = 0x0001
-    /// Made up for the stream; stands in no file.
+    /// The event was generated for the stream and occurs in no file.
     package static let artificial: UInt16 = 0x0020
-    /// A reader that does not know the type may leave the event out.
+    /// A reader that does not know the event's type may skip it.
     package static let ignorable: UInt16 = 0x0080
 
-    /// Reads the head of `bytes`; nil when there are fewer than 19.
+    /// Parses the start of `bytes`. Returns nil if there are fewer than 19.
     package init?(_ bytes: UnsafeRawBufferPointer) {
         guard bytes.count >= Self.byteCount,
             let timestamp = bytes.littleEndian(at: 0, as: UInt32.self),
@@ -39,10 +40,9 @@ package struct EventHeader: Sendable, Equatable {
         self.flags = flags
     }
 
-    /// True for an event that was made up for the stream.
     package var isArtificial: Bool { flags & Self.artificial != 0 }
 
-    /// Throws when the length can't be an event's, with its checksum.
+    /// Throws if the length is too small for a header and checksum, or exceeds `eventBytesMax`.
     package func checkLength() throws(BinlogError) {
         guard eventBytes >= Self.byteCount + checksumBytes else { throw .malformed(type) }
         guard eventBytes <= eventBytesMax else { throw .tooLarge(bytes: eventBytes) }

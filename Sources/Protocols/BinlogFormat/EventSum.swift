@@ -1,13 +1,13 @@
-/// Looks at the checksum of an event that comes in pieces.
+/// Verifies the checksum of an event that arrives in chunks.
 package struct EventSum: Sendable {
-    /// Bytes of the event that are still to come.
+    /// The number of the event's bytes that have not arrived yet.
     package private(set) var left: Int
     private var sum: UInt32 = 0
     private var stored: UInt32 = 0
 
     package init(eventBytes: Int) { left = eventBytes }
 
-    /// Takes the next bytes, which are no more than are left.
+    /// Adds the next chunk, which must not be longer than `left`.
     package mutating func take(_ piece: UnsafeRawBufferPointer, _ checksum: Checksum) {
         let summed = min(piece.count, max(0, left - checksumBytes))
         sum = checksum(sum, UnsafeRawBufferPointer(rebasing: piece[..<summed]))
@@ -15,6 +15,6 @@ package struct EventSum: Sendable {
         left -= piece.count
     }
 
-    /// The event is whole, and its last four bytes are the CRC32 of those before.
+    /// Whether the event is complete and its last four bytes are the CRC32 of the preceding bytes.
     package var isRight: Bool { left == 0 && sum == stored }
 }

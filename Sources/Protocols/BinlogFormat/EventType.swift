@@ -1,4 +1,4 @@
-/// What a binlog event is. Types without a name here are forwarded like any other.
+/// The type code of a binlog event. Types that are not named here are forwarded like any other.
 ///
 /// Source: https://mariadb.com/kb/en/2-binlog-event-header/
 package struct EventType: RawRepresentable, Hashable, Sendable {
@@ -28,29 +28,29 @@ package struct EventType: RawRepresentable, Hashable, Sendable {
     package static let beginLoadQuery = EventType(rawValue: 17)
     /// The LOAD DATA statement itself, after its blocks.
     package static let executeLoadQuery = EventType(rawValue: 18)
-    /// Which table the row events that follow write.
+    /// Identifies the table that the following row events change.
     package static let tableMap = EventType(rawValue: 19)
     package static let writeRowsV1 = EventType(rawValue: 23)
     package static let updateRowsV1 = EventType(rawValue: 24)
     package static let deleteRowsV1 = EventType(rawValue: 25)
     /// The writer lost events.
     package static let incident = EventType(rawValue: 26)
-    /// Nothing happened, and the sender is alive; never in a file.
+    /// A keepalive from an idle sender. It never occurs in a file.
     package static let heartbeat = EventType(rawValue: 27)
     package static let writeRowsV2 = EventType(rawValue: 30)
     package static let updateRowsV2 = EventType(rawValue: 31)
     package static let deleteRowsV2 = EventType(rawValue: 32)
     /// The end of a prepared XA transaction.
     package static let xaPrepare = EventType(rawValue: 38)
-    /// The statement whose rows follow, for people.
+    /// The text of the statement that produced the following row events, for information only.
     package static let annotateRows = EventType(rawValue: 160)
     /// The oldest file that crash recovery needs.
     package static let binlogCheckpoint = EventType(rawValue: 161)
     /// The start of a group.
     package static let gtid = EventType(rawValue: 162)
-    /// The state at the head of a file.
+    /// The GTID state at the start of a file.
     package static let gtidList = EventType(rawValue: 163)
-    /// What follows in the file is encrypted.
+    /// The rest of the file is encrypted.
     package static let startEncryption = EventType(rawValue: 164)
     package static let queryCompressed = EventType(rawValue: 165)
     package static let writeRowsCompressedV1 = EventType(rawValue: 166)
@@ -68,7 +68,7 @@ package struct EventType: RawRepresentable, Hashable, Sendable {
         }
     }
 
-    /// True for the events that only prepare the one that follows, so they never end a standalone group.
+    /// Whether the event only supplies context for the next one, and so never ends a standalone group.
     var preparesNext: Bool {
         switch self {
         case .intvar, .rand, .userVar, .tableMap, .annotateRows, .beginLoadQuery, .appendBlock: true

@@ -1,10 +1,10 @@
-/// The first event of a binlog file: which server wrote it, and how the events that follow are laid out.
+/// The first event of a binlog file, which gives the writer's server version and the layout of the following events.
 ///
 /// Source: https://mariadb.com/kb/en/format_description_event/
 package struct FormatDescription: Sendable, Equatable {
     /// The whole event, as it was read.
     package let bytes: [UInt8]
-    /// As the server names itself, like `10.11.19-MariaDB-log`.
+    /// The writer's version string, such as `10.11.19-MariaDB-log`.
     package let serverVersion: String
 
     private static let versionOffset = EventHeader.byteCount
@@ -13,13 +13,13 @@ package struct FormatDescription: Sendable, Equatable {
     private static let headerLengthOffset = 75
     private static let flagsOffset = 17
 
-    /// Reads a whole event.
+    /// Parses a complete event.
     ///
-    /// Throws when its checksum is wrong, or when what follows can't be read here: a format other than version 4, or no CRC32 on the events.
+    /// Throws if the checksum is wrong or the file is unsupported: its format is not version 4, or its events have no CRC32.
     package init(event: UnsafeRawBufferPointer, checksum: Checksum) throws(BinlogError) {
         guard let header = EventHeader(event), event.count == header.eventBytes else { throw .truncated }
         guard header.type == .formatDescription else { throw .noFormatDescription }
-        // The byte before the checksum names the checksum's algorithm; before it stands at least the length of headers.
+        // The byte before the checksum names the checksum algorithm. At least the header length field must precede it.
         guard event.count > Self.headerLengthOffset + 1 + checksumBytes, event[Self.headerLengthOffset] == UInt8(EventHeader.byteCount),
             let version = event.littleEndian(at: Self.versionOffset, as: UInt16.self)
         else { throw .malformed(.formatDescription) }
@@ -31,12 +31,13 @@ package struct FormatDescription: Sendable, Equatable {
         serverVersion = String(decoding: event[Self.serverVersionRange].prefix { $0 != 0 }, as: UTF8.self)
     }
 
-    /// The event as a stream carries it to a replica that starts with nothing: not in use. A replica refuses the flag, whose bit is not summed.
+    /// The event as sent to a replica that starts from scratch. The in-use flag, which the checksum excludes, is cleared because replicas
+    /// reject it.
     package var served: [UInt8] { Self.notInUse(bytes) }
 
-    /// The event as a stream carries it to a replica that has some of the log already: not in use, and without the time of creation.
+    /// Returns the event as sent to a resuming replica, with the in-use flag and the creation time cleared.
     ///
-    /// By that time a replica would take the stream for that of a server just restarted, and drop the temporary tables it replicates.
+    /// A creation time would make the replica assume that the server has restarted, and drop its replicated temporary tables.
     package func resumed(_ checksum: Checksum) -> [UInt8] {
         var event = served
         event.replaceSubrange(Self.createdRange, with: repeatElement(0, count: Self.createdRange.count))

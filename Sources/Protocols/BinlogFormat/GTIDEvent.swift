@@ -1,13 +1,13 @@
 package import ClusterModel
 
-/// The first event of a group: its name, and how its end is told.
+/// The first event of a group, with the group's GTID and the flags that determine how it ends.
 ///
 /// Source: https://mariadb.com/kb/en/gtid_event/
 package struct GTIDEvent: Sendable, Equatable {
     package let gtid: GTID
     package let flags: UInt8
 
-    /// No COMMIT follows: the group ends with its first event that is not mere preparation.
+    /// The group has no COMMIT. It ends with the first event that does not merely supply context for the next.
     package static let standalone: UInt8 = 0x01
     package static let transactional: UInt8 = 0x04
     package static let ddl: UInt8 = 0x20
@@ -16,7 +16,7 @@ package struct GTIDEvent: Sendable, Equatable {
     /// The group is an XA COMMIT or XA ROLLBACK.
     package static let completedXA: UInt8 = 0x80
 
-    /// Reads the event, of which `bytes` may be the head only; throws `malformed` when the fields don't fit.
+    /// Parses the event, of which `bytes` may be only a prefix. Throws `malformed` if the fields do not fit.
     package init(event bytes: UnsafeRawBufferPointer, header: EventHeader) throws(BinlogError) {
         let fields = EventHeader.byteCount
         guard header.type == .gtid, header.eventBytes >= fields + 13 + checksumBytes,

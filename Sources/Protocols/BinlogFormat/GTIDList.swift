@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The event that says which transactions came before a file: the last of each domain and server.
+/// The event that lists the last GTID of each domain and server before the start of a file.
 ///
 /// Source: https://mariadb.com/kb/en/gtid_list_event/
 package struct GTIDList: Sendable, Equatable {
@@ -10,7 +10,7 @@ package struct GTIDList: Sendable, Equatable {
     /// The count shares its 32 bits with four flags.
     private static let countMask: UInt32 = 0x0fff_ffff
 
-    /// Reads a whole event; throws `malformed` when the entries don't fit its length.
+    /// Parses a complete event. Throws `malformed` if the entries do not fit in the event.
     package init(event: UnsafeRawBufferPointer) throws(BinlogError) {
         let entries = EventHeader.byteCount + 4
         guard let count = event.littleEndian(at: EventHeader.byteCount, as: UInt32.self).map({ Int($0 & Self.countMask) }),

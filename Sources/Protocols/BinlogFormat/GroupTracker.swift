@@ -1,41 +1,41 @@
 package import ClusterModel
 
-/// What one event means for the transactions in a stream of events.
+/// The role of one event in the transaction structure of a stream.
 package enum EventStep: Equatable, Sendable {
-    /// A GTID event: all up to this group's end belongs to it.
+    /// A GTID event, which starts a group.
     case groupBegan(GTID)
     case groupContinued
-    /// The group is whole with this event.
+    /// The event completes the group.
     case groupEnded(GTID)
     case formatDescription
-    /// No part of a group: rotate, stop, GTID list, checkpoint, heartbeat, and what else a reader may leave out.
+    /// An event outside any group: rotate, stop, GTID list, checkpoint, heartbeat, or one flagged as ignorable.
     case ignored(EventType)
 }
 
-/// Tells the transactions apart in a stream of binlog events.
+/// Finds the transaction boundaries in a stream of binlog events.
 ///
-/// Between groups → (GTID event) → in a group → (its last event) → between groups. How a group's last event is known:
-/// with a COMMIT to come, it is the XID, the XA PREPARE, or a query of COMMIT or ROLLBACK; a standalone group ends with its first event that is more
-/// than preparation for the next.
+/// Between groups → (GTID event) → in a group → (its last event) → between groups. A transactional group ends with an XID, an XA PREPARE,
+/// or a COMMIT or ROLLBACK query. A standalone group ends with the first event that does not merely supply context for the next.
 ///
-/// Checksums are the caller's to verify.
+/// The caller must verify checksums.
 package struct GroupTracker: Sendable {
-    /// What of a larger event must be there for it to be judged, in bytes.
+    /// The minimum prefix of a larger event that is needed to classify it.
     package static let headBytesMin = 4096
 
-    /// The group that has begun and is not yet whole.
+    /// The group that has started but not yet ended.
     package private(set) var openGroup: GTID?
     private var openGroupIsStandalone = false
 
     package init() {}
 
-    /// Forgets the open group: the stream starts again.
+    /// Discards the open group. Call this when the stream restarts.
     package mutating func reset() { openGroup = nil }
 
-    /// Takes one event, checksum included: all of it, or at least the first `headBytesMin` bytes. What it says holds once the event is whole.
+    /// Classifies an event, given whole with its checksum or as a prefix of at least `headBytesMin` bytes. The result holds once it is
+    /// complete.
     ///
-    /// Throws when the bytes are no event, when an event stands where it can't, or at an incident. At `groupInterrupted` the open group is forgotten,
-    /// and the event that interrupted it is not taken.
+    /// Throws if the event is malformed, out of place or an incident. On `groupInterrupted` the open group is discarded, and the
+    /// interrupting event is not processed.
     package mutating func received(_ event: UnsafeRawBufferPointer) throws(BinlogError) -> EventStep {
         guard let header = EventHeader(event), event.count >= min(header.eventBytes, Self.headBytesMin), event.count <= header.eventBytes else {
             throw .truncated
@@ -55,7 +55,7 @@ package struct GroupTracker: Sendable {
         case .heartbeat, .binlogCheckpoint:
             return .ignored(header.type)
         case .rotate, .stop, .gtidList, .startEncryption:
-            // A dump's artificial events follow its reader, not the transactions.
+            // A dump's artificial events depend on the reader's position, not on transaction boundaries.
             if !header.isArtificial { try expectBetweenGroups() }
             return .ignored(header.type)
         case .incident:
@@ -91,7 +91,7 @@ package struct GroupTracker: Sendable {
 
     private func endsStandalone(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Bool {
         guard header.type.carriesRows else { return !header.type.preparesNext }
-        // The flags follow the table's number of six bytes; bit 0 says that these are the statement's last rows.
+        // The flags follow the six-byte table ID. Bit 0 marks the statement's last row event.
         guard let flags = head.littleEndian(at: EventHeader.byteCount + 6, as: UInt16.self) else { throw .malformed(header.type) }
         return flags & 1 != 0
     }

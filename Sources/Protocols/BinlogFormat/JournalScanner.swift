@@ -1,9 +1,9 @@
 package import ClusterModel
 
-/// What is wrong in a journal or binlog file, and where.
+/// An error in a journal or binlog file, with its location.
 package struct JournalFault: Error, Equatable, CustomStringConvertible {
     package let error: BinlogError
-    /// The offset in the file of the event at fault.
+    /// The file offset of the faulty event.
     package let offset: UInt64
 
     package init(error: BinlogError, offset: UInt64) {
@@ -14,29 +14,30 @@ package struct JournalFault: Error, Equatable, CustomStringConvertible {
     package var description: String { "at byte \(offset): \(error)" }
 }
 
-/// What a scan has found so far.
+/// The results of a scan so far.
 package struct JournalSummary: Sendable, Equatable {
     /// The file's first event.
     package var formatDescription: FormatDescription?
-    /// The transactions before this file, from its GTID list; nil when it has none.
+    /// The GTID state at the start of the file, or nil if the file has no GTID list.
     package var stateAtHead: [GTID]?
-    /// The first group that begins in the file, whole or not.
+    /// The first group that starts in the file, complete or not.
     package var first: GTID?
-    /// The last group that is whole.
+    /// The last complete group.
     package var last: GTID?
-    /// The last whole group of each run of consecutive groups that one server wrote, in order.
+    /// The last complete group of each run of consecutive groups from one server, in order.
     package var runs: [GTID] = []
-    /// The group that has begun and is not whole.
+    /// The group that has started but not ended.
     package var openGroup: GTID?
-    /// How far the file can be used: the offset past the last whole group, or past what stands between groups. A crash leaves a torn tail beyond it.
+    /// The length of the usable prefix, which ends after the last complete group or event between groups. A crash can leave a torn tail
+    /// beyond it.
     package var validBytes: UInt64 = 0
-    /// How many bytes went into the scan.
+    /// The number of bytes scanned.
     package var scannedBytes: UInt64 = 0
 
-    /// The last whole group of domain 0.
+    /// The last complete group in domain 0.
     private var lastOfCluster: GTID?
 
-    /// The last transaction of domain 0 before what comes next; nil where neither the file nor its head tells.
+    /// The position in domain 0 that the next transaction must follow, or nil if neither a group nor the GTID list has supplied one.
     fileprivate var before: Position? {
         if let lastOfCluster { return Position(lastOfCluster) }
         return stateAtHead.map { Position($0.filter { $0.domain == 0 }.max { $0.sequence < $1.sequence }) }
@@ -50,12 +51,12 @@ package struct JournalSummary: Sendable, Equatable {
     }
 }
 
-/// Checks the bytes of a journal or binlog file as they are read, in chunks of any size: every checksum, and which groups are whole.
+/// Verifies the checksums and group boundaries of a journal or binlog file, which is fed in chunks of any size.
 ///
-/// Holds at most `headBytesMax` of an event, however large it is. A file that just ends, be it in the middle of an event, is no fault: see
-/// `JournalSummary.validBytes`. After a fault `summary` says what was good before it.
+/// Buffers at most `headBytesMax` bytes of any event. A truncated file is not a fault, even if it ends inside an event: see
+/// `JournalSummary.validBytes`. After a fault, `summary` describes the valid data before it.
 package struct JournalScanner: Sendable {
-    /// How much of an event is held, in bytes; format descriptions and GTID lists must fit.
+    /// The maximum buffered prefix of an event. Format descriptions and GTID lists must fit in it.
     package static let headBytesMax = 64 << 10
     private static let magic: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
 
@@ -63,21 +64,21 @@ package struct JournalScanner: Sendable {
     private let checksum: Checksum
     private var tracker = GroupTracker()
     private var fault: JournalFault?
-    /// Where the piece being read (the magic, or an event) begins; after a fault, the event at fault.
+    /// The offset of the magic number or event being read. After a fault, it is the offset of the faulty event.
     package private(set) var offset: UInt64 = 0
-    /// Of the event being read, once its 19 bytes are there.
+    /// The current event's header, once all 19 bytes have arrived.
     private var header: EventHeader?
     private var head: [UInt8] = []
     private var sum = EventSum(eventBytes: 0)
 
     package init(checksum: @escaping Checksum) { self.checksum = checksum }
 
-    /// Takes the next bytes of the file; throws at the first fault, and the same again from then on.
+    /// Scans the next bytes of the file. Throws at the first fault, and rethrows that fault on every later call.
     package mutating func scan(_ chunk: UnsafeRawBufferPointer) throws(JournalFault) {
         if let fault { throw fault }
         var rest = chunk
         do {
-            while !rest.isEmpty { try take(&rest) }
+            while !rest.isEmpty { try consume(&rest) }
         } catch {
             let found = JournalFault(error: error, offset: offset)
             fault = found
@@ -85,24 +86,24 @@ package struct JournalScanner: Sendable {
         }
     }
 
-    private mutating func take(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
+    private mutating func consume(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
         if let header {
-            try takeBody(header, &rest)
+            try consumeBody(header, &rest)
         } else if offset == 0 {
-            try takeMagic(&rest)
+            try consumeMagic(&rest)
         } else {
-            try takeHeader(&rest)
+            try consumeHeader(&rest)
         }
     }
 
-    private mutating func takeMagic(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
+    private mutating func consumeMagic(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
         guard hold(&rest, upTo: Self.magic.count) else { return }
         guard head == Self.magic else { throw .badMagic }
         begin(at: UInt64(Self.magic.count))
         summary.validBytes = offset
     }
 
-    private mutating func takeHeader(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
+    private mutating func consumeHeader(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
         guard hold(&rest, upTo: EventHeader.byteCount), let header = head.withUnsafeBytes({ EventHeader($0) }) else { return }
         try header.checkLength()
         if summary.formatDescription == nil, header.type != .formatDescription { throw .noFormatDescription }
@@ -112,7 +113,7 @@ package struct JournalScanner: Sendable {
         self.header = header
     }
 
-    private mutating func takeBody(_ header: EventHeader, _ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
+    private mutating func consumeBody(_ header: EventHeader, _ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
         let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(sum.left))
         sum.take(piece, checksum)
         head.append(contentsOf: piece.prefix(Self.headBytesMax - head.count))
@@ -120,7 +121,7 @@ package struct JournalScanner: Sendable {
         if sum.left == 0 { try complete(header) }
     }
 
-    /// Holds bytes until there are `count`; true when there are.
+    /// Buffers input until `head` has `count` bytes. Returns true once it does.
     private mutating func hold(_ rest: inout UnsafeRawBufferPointer, upTo count: Int) -> Bool {
         let piece = rest.prefix(count - head.count)
         head.append(contentsOf: piece)
@@ -154,7 +155,7 @@ package struct JournalScanner: Sendable {
     private mutating func checked(_ header: EventHeader) throws(BinlogError) -> EventStep {
         switch header.type {
         case .formatDescription:
-            // Its checksum leaves out the in-use flag, so it is taken again from the whole event.
+            // This event's checksum excludes the in-use flag, so it is recomputed from the whole event.
             let description = try withHead { event throws(BinlogError) in try FormatDescription(event: event, checksum: checksum) }
             summary.formatDescription = summary.formatDescription ?? description
         case .startEncryption:
@@ -178,7 +179,7 @@ package struct JournalScanner: Sendable {
         return try withHead { head throws(BinlogError) in try tracker.received(header, head: head) }
     }
 
-    /// `withUnsafeBytes` of the head, for a body that throws.
+    /// Calls `head.withUnsafeBytes` with a closure that throws a typed error.
     private func withHead<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(BinlogError) -> Value {
         try head.withUnsafeBytes { bytes in Result { () throws(BinlogError) in try body(bytes) } }.get()
     }

@@ -1,5 +1,5 @@
 extension UnsafeRawBufferPointer {
-    /// The little-endian integer at `offset`; nil when it does not lie within the bytes.
+    /// Returns the little-endian integer at `offset`, or nil if it is out of bounds.
     func littleEndian<Value: FixedWidthInteger & BitwiseCopyable>(at offset: Int, as type: Value.Type) -> Value? {
         guard offset >= 0, offset <= count - MemoryLayout<Value>.size else { return nil }
         return Value(littleEndian: loadUnaligned(fromByteOffset: offset, as: type))

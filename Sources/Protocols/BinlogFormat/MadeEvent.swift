@@ -1,4 +1,4 @@
-/// The frame of an event that no database wrote.
+/// Builds the header and checksum of an event that the node generates itself.
 enum MadeEvent {
     static func event(
         _ type: EventType, timestamp: UInt32, flags: UInt16, serverID: UInt32, endPosition: UInt32, checksum: Checksum, fields: [UInt8]

@@ -1,4 +1,4 @@
-/// What has to be known of a statement's event: whether it is the COMMIT or ROLLBACK that ends a transaction.
+/// Parses just enough of a query event to recognize the COMMIT or ROLLBACK that ends a transaction.
 ///
 /// Source: https://mariadb.com/kb/en/query_event/
 enum QueryEvent {
@@ -6,9 +6,9 @@ enum QueryEvent {
     private static let statusLengthOffset = EventHeader.byteCount + 11
     private static let fixedBytes = EventHeader.byteCount + 13
 
-    /// True when the text is COMMIT or ROLLBACK and nothing else: ROLLBACK TO a savepoint ends no transaction.
+    /// Whether the text is exactly COMMIT or ROLLBACK. ROLLBACK TO a savepoint does not end a transaction.
     ///
-    /// `head` is the event's first bytes; an event of which more follows is longer than either word, and so is every compressed one.
+    /// `head` is a prefix of the event. An event that extends beyond it is too long to be either word, as is every compressed event.
     static func endsTransaction(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Bool {
         guard let databaseBytes = head.littleEndian(at: databaseLengthOffset, as: UInt8.self),
             let statusBytes = head.littleEndian(at: statusLengthOffset, as: UInt16.self)

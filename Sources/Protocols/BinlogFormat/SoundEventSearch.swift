@@ -1,22 +1,23 @@
-/// Looks through bytes that are no sequence of events any more for events that are sound: the right checksum, in the place of nothing.
+/// Searches damaged binlog data for an event with a valid checksum, at any offset.
 ///
-/// A crash tears the end of a file off, so behind a torn end there is nothing sound; behind a flipped bit there is. Found is what is at most
-/// `eventBytesMax` long: that goes for the first and the last event of each transaction.
+/// This distinguishes a torn tail, which no valid event follows, from corruption such as a flipped bit. Only events of at most
+/// `eventBytesMax` bytes are found, which includes the first and last event of every transaction.
 package struct SoundEventSearch: Sendable {
-    /// Of an event that is looked for. Each place that looks like a header costs the checksum of so many bytes at most.
+    /// The largest event searched for. This bounds the checksum cost at each offset that looks like a header.
     package static let eventBytesMax = 64 << 10
 
     private let checksum: Checksum
 
     package init(checksum: @escaping Checksum) { self.checksum = checksum }
 
-    /// The offset of the first sound event that begins among the first `places` bytes and ends within `bytes`; nil: there is none.
+    /// Returns the offset of the first valid event that starts in the first `places` bytes and ends within `bytes`, or nil if there is
+    /// none.
     package func first(in bytes: UnsafeRawBufferPointer, places: Int) -> Int? {
-        (0..<min(places, bytes.count)).first { isSound(UnsafeRawBufferPointer(rebasing: bytes[$0...])) }
+        (0..<min(places, bytes.count)).first { isValid(UnsafeRawBufferPointer(rebasing: bytes[$0...])) }
     }
 
-    private func isSound(_ bytes: UnsafeRawBufferPointer) -> Bool {
-        // The type first: of all other bytes most are passed by this.
+    private func isValid(_ bytes: UnsafeRawBufferPointer) -> Bool {
+        // Check the type first, because that rejects most offsets.
         guard bytes.count >= EventHeader.byteCount + checksumBytes, Self.isKnown(bytes[4]), let header = EventHeader(bytes) else { return false }
         guard (EventHeader.byteCount + checksumBytes...Self.eventBytesMax).contains(header.eventBytes), header.eventBytes <= bytes.count else {
             return false

@@ -1,18 +1,18 @@
 package import ClusterModel
 
-/// The whole transactions in a piece of a binlog file that begins between two of them, and may end anywhere.
+/// The complete transactions in a chunk of a binlog file. The chunk must start at a transaction boundary but may end anywhere.
 package struct WholeGroups: Sendable {
     package struct Group: Equatable, Sendable {
         package let gtid: GTID
-        /// In bytes of the piece.
+        /// The group's byte range within the chunk.
         package let range: Range<Int>
     }
 
     package private(set) var groups: [Group] = []
-    /// So many bytes of the piece were looked at: up to the end of the last transaction, and of what stands behind that outside of any.
+    /// The number of bytes consumed: up to the end of the last complete transaction, plus any following events outside a transaction.
     package private(set) var end = 0
 
-    /// Reads no further than the first event that is not all there. Throws where the bytes are no events.
+    /// Parses up to the first incomplete event. Throws if the bytes are not valid events.
     package init(_ piece: UnsafeRawBufferPointer, _ checksum: Checksum) throws(BinlogError) {
         var tracker = GroupTracker()
         var at = 0
