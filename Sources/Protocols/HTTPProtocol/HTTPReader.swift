@@ -1,4 +1,4 @@
-/// Why bytes are no request. Where the next one would begin is not known then, so the connection ends.
+/// The reason why a request is invalid. The start of the next request is then unknown, so the connection must close.
 package struct HTTPProblem: Error, Equatable {
     package let status: HTTPStatus
     package let words: String
@@ -6,14 +6,14 @@ package struct HTTPProblem: Error, Equatable {
     init(_ status: HTTPStatus, _ words: String) { (self.status, self.words) = (status, words) }
 }
 
-/// Cuts a connection's bytes into requests. Whatever a proxy before it could read otherwise is refused. Source: RFC 9112.
+/// Parses a connection's bytes into requests, and rejects anything that a proxy in front could parse differently. Source: RFC 9112.
 package struct HTTPReader {
     package static let headBytesMax = 16 << 10
     package static let bodyBytesMax = 4 << 10
     private static let headersMax = 100
 
     private var bytes: ArraySlice<UInt8> = []
-    /// So many are known not to end the head.
+    /// The number of bytes already searched for the end of the header section.
     private var searched = 0
     private var begun: (request: HTTPRequest, bodyBytes: Int)?
 
@@ -24,9 +24,9 @@ package struct HTTPReader {
         bytes += new
     }
 
-    /// Nil: none is whole yet.
+    /// Returns the next request, or nil if none is complete yet.
     package mutating func next() throws(HTTPProblem) -> HTTPRequest? {
-        if begun == nil, let head = try takeHead() {
+        if begun == nil, let head = try consumeHead() {
             let request = try Self.request(head)
             begun = (request, try Self.bodyBytes(request.headers))
         }
@@ -36,27 +36,27 @@ package struct HTTPReader {
         return request
     }
 
-    /// Its lines, up to the empty one.
-    private mutating func takeHead() throws(HTTPProblem) -> [ArraySlice<UInt8>]? {
+    /// Consumes the request line and header lines up to the empty line. Returns nil if they are incomplete.
+    private mutating func consumeHead() throws(HTTPProblem) -> [ArraySlice<UInt8>]? {
         bytes = bytes.drop { $0 == .lineFeed || $0 == .carriageReturn }
         let room = bytes.prefix(Self.headBytesMax)
-        if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.noHTTP }
+        if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.notHTTP }
         for end in room.indices.dropFirst(searched) where room[end] == .lineFeed {
             guard room[..<end].withoutReturn.last == .lineFeed else { continue }
             (bytes, searched) = (bytes[(end + 1)...], 0)
             return room[..<end].withoutReturn.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutReturn)
         }
         searched = room.count
-        guard searched < Self.headBytesMax else { throw HTTPProblem(.headTooLarge, "the head is longer than \(Self.headBytesMax) bytes") }
+        guard searched < Self.headBytesMax else { throw HTTPProblem(.headTooLarge, "the request headers are longer than \(Self.headBytesMax) bytes") }
         return nil
     }
 
-    private static let noHTTP = HTTPProblem(.badRequest, "this port speaks HTTP, and that is no request of it")
+    private static let notHTTP = HTTPProblem(.badRequest, "this port speaks HTTP, but the data is not an HTTP request")
 
     private static func request(_ lines: [ArraySlice<UInt8>]) throws(HTTPProblem) -> HTTPRequest {
         let words = lines[0].split(separator: 0x20, omittingEmptySubsequences: false)
         guard words.count == 3, words[0].isToken, words[2].starts(with: "HTTP/".utf8), lines[0].allSatisfy({ (0x20...0x7e).contains($0) })
-        else { throw noHTTP }
+        else { throw notHTTP }
         let isOld = words[2].text == "HTTP/1.0"
         guard isOld || words[2].text == "HTTP/1.1" else { throw HTTPProblem(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1") }
         let headers = try headers(lines.dropFirst())
@@ -66,11 +66,11 @@ package struct HTTPReader {
     }
 
     private static func headers(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPProblem) -> [String: String] {
-        guard lines.count <= headersMax else { throw HTTPProblem(.headTooLarge, "the head has more than \(headersMax) lines") }
+        guard lines.count <= headersMax else { throw HTTPProblem(.headTooLarge, "the request has more than \(headersMax) header lines") }
         var headers: [String: String] = [:]
         for line in lines {
             guard let colon = line.firstIndex(of: UInt8(ascii: ":")), line[..<colon].isToken, line.allSatisfy({ $0 >= 0x20 || $0 == 0x09 }) else {
-                throw HTTPProblem(.badRequest, "a line of the head is no `name: value`")
+                throw HTTPProblem(.badRequest, "a header line is not of the form `name: value`")
             }
             var value = line[(colon + 1)...].drop { $0 <= 0x20 }
             while let last = value.last, last <= 0x20 { value.removeLast() }
@@ -81,10 +81,12 @@ package struct HTTPReader {
     }
 
     private static func bodyBytes(_ headers: [String: String]) throws(HTTPProblem) -> Int {
-        guard headers["transfer-encoding"] == nil else { throw HTTPProblem(.lengthRequired, "send the body whole, with Content-Length") }
+        guard headers["transfer-encoding"] == nil else {
+            throw HTTPProblem(.lengthRequired, "Transfer-Encoding is not supported; send the body with Content-Length")
+        }
         guard let text = headers["content-length"] else { return 0 }
         guard !text.isEmpty, text.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else {
-            throw HTTPProblem(.badRequest, "Content-Length is not one number")
+            throw HTTPProblem(.badRequest, "Content-Length is not a single number")
         }
         guard let count = Int(text), count <= bodyBytesMax else { throw HTTPProblem(.bodyTooLarge, "the body is longer than \(bodyBytesMax) bytes") }
         return count
@@ -107,7 +109,7 @@ package struct HTTPReader {
         while var byte = rest.popFirst() {
             if byte == UInt8(ascii: "%") {
                 guard rest.count >= 2, let value = UInt8(rest.prefix(2).text, radix: 16) else {
-                    throw HTTPProblem(.badRequest, "a % in the query has no two digits behind it")
+                    throw HTTPProblem(.badRequest, "a % in the query is not followed by two hexadecimal digits")
                 }
                 (byte, rest) = (value, rest.dropFirst(2))
             }

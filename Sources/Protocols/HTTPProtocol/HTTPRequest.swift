@@ -2,15 +2,15 @@
 package struct HTTPRequest: Equatable, Sendable {
     package let method: String
     package let path: String
-    /// Decoded; of a name that comes twice, the last value.
+    /// The percent-decoded query parameters. If a name is repeated, the last value wins.
     package let query: [String: String]
-    /// By their names in lower case; those that come twice are joined by a comma.
+    /// The headers by lowercase name. The values of a repeated header are joined with commas.
     package let headers: [String: String]
-    /// Another request may follow on its connection.
+    /// Whether the connection stays open for another request.
     package let keepsConnection: Bool
     package internal(set) var body: [UInt8] = []
 
-    /// Nil where there are none that can be read. Source: RFC 7617.
+    /// The Basic authentication credentials, or nil if they are missing or malformed. Source: RFC 7617.
     package var credentials: (user: [UInt8], password: [UInt8])? {
         guard let words = headers["authorization"]?.split(separator: " "), words.count == 2, words[0].lowercased() == "basic",
             let bytes = Self.decoded(base64: words[1].utf8), let colon = bytes.firstIndex(of: UInt8(ascii: ":"))
@@ -18,14 +18,14 @@ package struct HTTPRequest: Equatable, Sendable {
         return (Array(bytes[..<colon]), Array(bytes[(colon + 1)...]))
     }
 
-    /// A page of another site has made a browser send it.
+    /// Whether a browser sent the request on behalf of a page from another origin.
     package var isOfOtherSite: Bool {
         if let site = headers["sec-fetch-site"] { return site != "same-origin" && site != "none" }
         guard let origin = headers["origin"] else { return false }
         return !["http://", "https://"].contains { $0 + (headers["host"] ?? "") == origin }
     }
 
-    /// It names its server in a way that nobody's name server can point at another machine.
+    /// Whether the Host header is absent, `localhost` or an IP address, none of which DNS rebinding can redirect.
     package var namesAddress: Bool {
         guard let host = headers["host"]?.prefix(while: { $0 != ":" }) else { return true }
         return host == "localhost" || host.hasPrefix("[") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }

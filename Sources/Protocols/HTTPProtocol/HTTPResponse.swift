@@ -15,26 +15,25 @@ package enum HTTPStatus: String, Sendable {
     case versionNotSupported = "505 HTTP Version Not Supported"
 }
 
-/// The answer to one request.
 package struct HTTPResponse: Sendable {
     package let status: HTTPStatus
     private var headers: [String]
     private let body: [UInt8]?
 
-    /// - Parameter body: nil: it follows piece by piece, until the connection ends.
+    /// - Parameter body: the complete body, or nil if the body is streamed until the connection closes.
     package init(_ status: HTTPStatus, type: String, body: [UInt8]?) {
         (self.status, self.body) = (status, body)
         headers = ["Content-Type: \(type)", "Cache-Control: no-store", "X-Content-Type-Options: nosniff"]
     }
 
-    /// Nothing that a client sent may stand in `value`.
+    /// Returns the response with an added header. `value` must not contain client input.
     package func with(_ name: String, _ value: String) -> HTTPResponse {
         var response = self
         response.headers.append("\(name): \(value)")
         return response
     }
 
-    /// HEAD is told how long the body is, and OPTIONS has none.
+    /// Serializes the response. A response to HEAD has the body's length but no body, and a response to OPTIONS has an empty body.
     package func encode(answering method: String, isLast: Bool, into out: inout [UInt8]) {
         let body = method == "OPTIONS" ? [] : body
         var lines = ["HTTP/1.1 \(status.rawValue)"] + headers
