@@ -1,12 +1,12 @@
 package import ClusterModel
 
-/// A node that wants to join, as it says of itself.
+/// A node that asks to join the cluster, as it describes itself.
 package struct Applicant: Hashable, Sendable {
-    /// Of its folder: by this it is known again.
+    /// The UUID of its data directory, which identifies the node when it reconnects.
     package let uuid: String
-    /// The id it has, or wants; nil: any.
+    /// The ID that the node has or requests; nil accepts any ID.
     package let wanted: NodeID?
-    /// Where other nodes and clients reach it.
+    /// The address at which other nodes and clients reach the node.
     package let address: String
     package let isWitness: Bool
 
@@ -18,45 +18,45 @@ package struct Applicant: Hashable, Sendable {
     }
 }
 
-/// Why the list of members is not changed.
+/// The reason that a membership change is refused.
 package enum MembershipRefusal: Error, Equatable, Sendable {
-    /// By the node at that address.
+    /// The node at the given address already has this ID.
     case idTaken(NodeID, by: String)
-    /// It was let in before, under this other id.
+    /// The node was admitted earlier under this different ID.
     case hasOtherID(NodeID)
-    /// No node can have that id.
+    /// The ID is outside the valid range.
     case noSuchID(NodeID)
-    /// Its folder is the master's own, or a copy of it.
+    /// The node's data directory is the master's own, or a copy of it.
     case isMaster
-    /// It was a data node before, or a witness, and is started as the other now.
+    /// The node was admitted as a data node and now runs as a witness, or the reverse.
     case otherKind(NodeID)
-    /// The cluster has a witness already.
+    /// The cluster already has a witness.
     case secondWitness(NodeID, at: String)
-    /// It was taken out of the cluster.
+    /// The node was removed from the cluster.
     case removed(NodeID)
     case tooMany
-    /// Its uuid or address can't be kept in a line of a file.
+    /// The UUID or address cannot be stored as a field in a line of text.
     case unwritable
-    /// The change before is not on enough nodes.
+    /// The change has to wait, for example until enough nodes have stored the previous one.
     case notYet(Reconfiguration.Refusal)
-    /// A witness joins an even number of data nodes that vote, and there are so many.
+    /// A witness requires an even number of voting data nodes; `holders` is the current number.
     case witnessNeedsEven(holders: Int)
     case unknownNode(NodeID)
-    /// Of those that would vote then these are away, and with them a majority.
+    /// The remaining voters would have no reachable majority, because these are unreachable.
     case tooFewLeft(away: [NodeID])
 }
 
 extension MemberList {
-    private static let wordBytesMax = 255
+    private static let fieldBytesMax = 255
 
-    /// The member that a node which wants to join is, or would be: the id it had, the one it wants, or the next free one.
+    /// Returns the member entry for a joining node, with its existing ID, the ID that it requests, or the next free ID.
     ///
-    /// - Parameter master: who admits it, and stands in the list.
+    /// - Parameter master: The admitting master, which must be in the list.
     func admission(_ applicant: Applicant, by master: Member) throws(MembershipRefusal) -> Member {
-        precondition(holds(master), "a cluster is founded before it lets anybody in")
+        precondition(holds(master), "a cluster is bootstrapped before it admits nodes")
         let uuid = applicant.uuid
         guard uuid != master.uuid else { throw .isMaster }
-        guard Self.isWord(uuid), Self.isWord(applicant.address), let address = NodeAddress(applicant.address) else { throw .unwritable }
+        guard Self.isValidField(uuid), Self.isValidField(applicant.address), let address = NodeAddress(applicant.address) else { throw .unwritable }
         if let gone = removed.first(where: { $0.uuid == uuid }) { throw .removed(gone.id) }
         if let known = configuration.members.first(where: { $0.uuid == uuid }) {
             if let wanted = applicant.wanted, wanted != known.id { throw .hasOtherID(known.id) }
@@ -79,8 +79,8 @@ extension MemberList {
         return id
     }
 
-    private static func isWord(_ text: String) -> Bool {
-        !text.isEmpty && text.utf8.count <= wordBytesMax
+    private static func isValidField(_ text: String) -> Bool {
+        !text.isEmpty && text.utf8.count <= fieldBytesMax
             && text.unicodeScalars.allSatisfy { $0.value > 0x20 && !(0x7F...0x9F).contains($0.value) && !$0.properties.isWhitespace }
     }
 }

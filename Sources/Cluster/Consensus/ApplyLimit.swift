@@ -1,15 +1,15 @@
 package import ClusterModel
 
-/// How far a follower's database may apply its journal.
+/// The position up to which a follower's database may apply its journal.
 package struct ApplyLimit: Equatable, Sendable {
-    /// What leaders said last; nothing is known before one does.
+    /// The commit position last reported by a leader. Nothing counts as committed before the first report.
     package private(set) var commitment = Commitment.upTo(.start)
 
     package init() {}
 
-    /// A leader said how much is committed, over a link on which the logs are known to be one. False: no more than before.
+    /// Records the commit position that a leader reported over a link whose logs were matched. Returns false if it did not advance.
     ///
-    /// It is never less than before, whatever a leader says that does not know yet.
+    /// The limit never decreases, even if a leader that does not know the commit position yet reports a lower one.
     package mutating func committed(_ new: Commitment, applied: Position) -> Bool {
         switch (commitment, new) {
         case (.upTo(let old), .upTo(let position)) where position <= old: return false
@@ -19,18 +19,18 @@ package struct ApplyLimit: Equatable, Sendable {
         return true
     }
 
-    /// The leader is no longer heard. Its commits waited for nobody, but those of the next leader may wait.
+    /// The link to the leader ended. Even if that leader committed without waiting for acks, the next leader may wait for them.
     package mutating func linkEnded(written: Position) {
         if commitment == .all { commitment = .upTo(written) }
     }
 
     /// - Parameters:
-    ///   - written: the journal's end.
-    ///   - durable: how much of it a crash leaves.
+    ///   - written: The end of the journal.
+    ///   - durable: The end of the part of the journal that survives a crash.
     package func position(written: Position, durable: Position) -> Position {
         switch commitment {
         case .all: written
-        // Not past what is durable, although what is committed may be applied: a database that is ahead of its journal leaves a gap in it.
+        // Apply only durable entries, even if more are committed: a database that is ahead of its journal leaves a gap in the journal.
         case .upTo(let position): min(position, durable)
         }
     }

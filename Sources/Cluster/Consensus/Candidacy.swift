@@ -1,8 +1,8 @@
-/// Whether a slave could lead.
+/// The conditions under which a slave is eligible to become leader.
 package struct Candidacy: Sendable {
-    /// Failover is automatic in its cluster; or an operator, or the master for one, wants this node to stand.
+    /// Failover is automatic, or an operator (directly or through the master) asked this node to campaign.
     private let isWanted: Bool
-    /// Its journal and its database are known to belong together, and neither is being replaced.
+    /// The journal and the database are known to match, and neither is being replaced.
     private let keepsLog: Bool
     private let isStopping: Bool
 

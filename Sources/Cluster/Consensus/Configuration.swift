@@ -1,18 +1,18 @@
 package import ClusterModel
 
-/// One node of a cluster, and what it counts for.
+/// A node of the cluster and its part in quorums.
 package struct Member: Hashable, Sendable {
     package enum Kind: Hashable, Sendable {
-        /// Holds the log and votes.
+        /// Stores the log and votes.
         case voter
-        /// Holds the log, or is about to; counts for nothing.
+        /// Stores the log, or is about to, but counts toward no quorum.
         case learner
-        /// Votes; holds no log.
+        /// Votes but stores no log.
         case witness
     }
 
     package let id: NodeID
-    /// Of its folder: another folder is another node, whatever its number.
+    /// The UUID of the node's data directory. A different data directory is a different node, even under the same ID.
     package let uuid: String
     package let address: NodeAddress
     package let kind: Kind
@@ -27,7 +27,7 @@ package struct Member: Hashable, Sendable {
     package func becoming(_ kind: Kind) -> Member { Member(id: id, uuid: uuid, address: address, kind: kind) }
 }
 
-/// Which of two configurations is the later one: first the epoch of the leader that made it, then its count.
+/// Orders configurations, first by the epoch of the leader that created them, then by version.
 package struct ConfigurationStamp: Hashable, Sendable, Comparable, CustomStringConvertible {
     package let epoch: Epoch
     package let version: UInt64
@@ -42,16 +42,16 @@ package struct ConfigurationStamp: Hashable, Sendable, Comparable, CustomStringC
     package static func < (a: Self, b: Self) -> Bool { (a.epoch, a.version) < (b.epoch, b.version) }
 }
 
-/// Who is in the cluster: each node keeps it on disk, apart from the log, and leaders spread it.
+/// The cluster's membership. Each node stores it on disk, separately from the log, and leaders distribute it.
 ///
 /// Source: Schultz, Dardik and Tripakis, Design and Analysis of a Logless Dynamic Reconfiguration Protocol, 2021.
 package struct Configuration: Hashable, Sendable {
     package let stamp: ConfigurationStamp
-    /// By id, ascending.
+    /// Sorted by ascending ID.
     package let members: [Member]
-    /// Those who vote, by id.
+    /// The voting members, including a witness, sorted by ID.
     package let voters: [NodeID]
-    /// Voters that also hold the log: whose copies count.
+    /// The voters that also store the log. Only their copies count toward a commit.
     package let holders: [NodeID]
 
     package init(stamp: ConfigurationStamp, members: [Member]) {
@@ -61,10 +61,10 @@ package struct Configuration: Hashable, Sendable {
         holders = self.members.filter { $0.kind == .voter }.map(\.id)
     }
 
-    /// Of a node that does not know its cluster yet: it neither stands nor votes.
+    /// The configuration of a node that does not know its cluster yet. Such a node neither campaigns nor votes.
     package static let unknown = Configuration(stamp: ConfigurationStamp(epoch: Epoch(rawValue: 0), version: 0), members: [])
 
-    /// At most one: two could outvote all that hold a log.
+    /// A cluster has at most one witness, because two could outvote all nodes that store the log.
     package var witness: NodeID? { members.first { $0.kind == .witness }?.id }
     package var isKnown: Bool { !members.isEmpty }
     package var majority: Int { voters.count / 2 + 1 }
@@ -72,14 +72,14 @@ package struct Configuration: Hashable, Sendable {
     package func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
     package func isMajority(_ nodes: Set<NodeID>) -> Bool { voters.count { nodes.contains($0) } >= majority && !voters.isEmpty }
 
-    /// The same members under the stamp of a leader that begins in `epoch`.
+    /// Returns the same members under the stamp of a new leader in `epoch`.
     package func restamped(in epoch: Epoch) -> Configuration {
         Configuration(stamp: ConfigurationStamp(epoch: epoch, version: stamp.version + 1), members: members)
     }
 
-    /// Whether nodes may choose a new leader by themselves, when the old one had each write held by `copies` nodes before it answered.
+    /// Whether automatic failover is allowed, given that the old leader acknowledged each write only after `copies` nodes had stored it.
     ///
-    /// Rule 6: every majority that votes must include one that holds the write. Else acknowledged writes can be lost, and that takes consent.
-    /// A witness holds nothing: with one, all other voters less those that may be missing must hold it.
+    /// Failover Rule 6: every voting majority must include a node that stores the write. Otherwise acknowledged writes can be lost, which
+    /// requires the operator's consent. A witness counts as a voter but stores nothing, so it never counts as a copy.
     package func allowsFailover(copies: Int, mayLoseWrites: Bool) -> Bool { mayLoseWrites || copies + majority > voters.count }
 }

@@ -1,22 +1,22 @@
-/// Whether a node's database can do its work: it answers, and its disk has room.
+/// Tracks whether a node's database is healthy: it responds, and its disk has free space.
 ///
-/// Time counts in ticks of whoever feeds it, so that a node which was itself held up finds nothing wrong for that reason.
+/// Time is measured in the caller's ticks, so that a stall of the node itself is not mistaken for a database failure.
 package struct DatabaseFitness: Sendable {
     package enum Trouble: Equatable, Sendable {
-        /// It has not answered a question that needs nothing but a thread for so long.
+        /// The database has not responded for this long to a probe that needs only a thread.
         case silent(ms: Int)
-        /// So many bytes are left on its disk: what is written next fails, or waits.
+        /// Only this many bytes are free on the database's disk, so the next write fails or blocks.
         case full(freeBytes: UInt64)
     }
 
     package static let tickMs = 500
-    /// With less than this a disk counts as full; again as having room with `enoughBytes`.
+    /// A disk counts as full below this many free bytes, and remains so until `enoughBytes` are free.
     package static let lowBytes: UInt64 = 16 << 20
     package static let enoughBytes: UInt64 = 64 << 20
-    /// Files come and go: a disk is full that was full for so long.
+    /// Files can be short-lived, so a disk is reported as full only after it has been full for this long.
     package static let fullForMs = 2000
 
-    /// After so long without an answer it is silent; nil: never.
+    /// The response timeout; nil disables it.
     package var silentAfterMs: Int?
     private var unansweredTicks = 0
     private var lowTicks = 0
@@ -24,11 +24,11 @@ package struct DatabaseFitness: Sendable {
 
     package init(silentAfterMs: Int?) { self.silentAfterMs = silentAfterMs }
 
-    /// Half a second has passed.
+    /// Advances time by half a second.
     ///
     /// - Parameters:
-    ///   - isAnswered: whether all that it was asked is answered, by an error, too.
-    ///   - freeBytes: what is left on its disk; nil where that is not known.
+    ///   - isAnswered: Whether every probe has received a response. An error counts as a response.
+    ///   - freeBytes: The free space on the database's disk, or nil if unknown.
     package mutating func ticked(isAnswered: Bool, freeBytes: UInt64?) {
         unansweredTicks = isAnswered ? 0 : unansweredTicks + 1
         self.freeBytes = freeBytes
@@ -36,7 +36,7 @@ package struct DatabaseFitness: Sendable {
         lowTicks = (freeBytes ?? .max) < limit ? lowTicks + 1 : 0
     }
 
-    /// What is wrong; nil: nothing. The worse one, where it is both.
+    /// The current problem, or nil if there is none. An unresponsive database takes precedence over a full disk.
     package var trouble: Trouble? {
         let silentMs = unansweredTicks * Self.tickMs
         if let silentAfterMs, unansweredTicks > 0, silentMs >= silentAfterMs { return .silent(ms: silentMs) }

@@ -1,26 +1,27 @@
 package import ClusterModel
 
-/// Finds the one leader of an epoch: Raft's election with pre-vote, leader stickiness and check-quorum.
+/// Elects at most one leader per epoch: Raft's election with pre-vote, leader stickiness and check-quorum.
 ///
 ///     follower ──due──► pre-candidate ──majority──► candidate ──majority──► leader
 ///        ▲ ◄── a leader heard, a later epoch seen ──┴─────────────┘             │
 ///        └──────────────── a later epoch, majority silent, resigned ────────────┘
 ///
-/// Times are the caller's monotonic clock. The caller does the actions in order, and what follows a `persist` only once that is on disk.
+/// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist` before the next
+/// action. The "failover rules" that comments in this target cite by number are listed in Docs/Failover.md.
 package struct Election: Sendable {
     package enum Action: Equatable, Sendable {
-        /// To disk, before any later action is done.
+        /// Write the state durably before performing any later action.
         case persist(HardState)
         case send(ElectionMessage, to: NodeID)
-        /// This node won the epoch: begin a `Takeover`.
+        /// This node won the election: begin a `Takeover`.
         case lead(Epoch)
-        /// This node is nobody's master; nil: no leader is known now.
+        /// This node is a follower. `leader` is nil if no leader is known.
         case follow(leader: NodeID?, Epoch)
-        /// It led, and does no more: acknowledge nothing, serve nothing.
+        /// This node is no longer the leader: stop acknowledging writes and serving clients.
         case stopLeading(Epoch, StepDown)
     }
 
-    /// A vote under way.
+    /// A round of voting in progress.
     struct Round: Equatable, Sendable {
         let configuration: Configuration
         var votes: Set<NodeID>
@@ -39,18 +40,18 @@ package struct Election: Sendable {
     package let electionTimeoutMs: Int
     package internal(set) var hardState: HardState
     var stage = Stage.follower(leader: nil)
-    /// When a leader was last heard; nil: never, or it is gone.
+    /// The time of the last contact from a leader; nil if there was none or the leader is gone.
     var heardLeaderMs: Int?
-    /// When `ticked` is to be called at the latest, while this node does not lead.
+    /// The deadline for the next call to `ticked` while this node is not the leader.
     package internal(set) var dueMs: Int
-    /// Since a leader was last heard, the others had their turn before this node.
+    /// Whether this node has already delayed its campaign in favor of other nodes since the last contact from a leader.
     var hasGivenWay = false
     var random: SplitMix64
 
     /// - Parameters:
-    ///   - hardState: what the disk holds.
-    ///   - electionTimeoutMs: how long a leader may be silent; 8 or more, and some times the interval of heartbeats.
-    ///   - seed: other on each node.
+    ///   - hardState: The state read from disk.
+    ///   - electionTimeoutMs: How long a leader may be silent. At least 8, and several times the heartbeat interval.
+    ///   - seed: Must differ between nodes.
     package init(own: NodeID, hardState: HardState, electionTimeoutMs: Int, seed: UInt64, nowMs: Int) {
         precondition(electionTimeoutMs >= 8)
         self.own = own
@@ -67,12 +68,12 @@ package struct Election: Sendable {
         if case .leader = stage { true } else { false }
     }
 
-    /// Who voted for this node in the epoch that it stands in: they take nothing from an earlier leader any more.
+    /// The nodes that voted for this candidate in its current epoch. They no longer accept anything from an earlier leader.
     package var votes: Set<NodeID> {
         if case .candidate(let round) = stage { round.votes } else { [] }
     }
 
-    /// Whom it follows, itself while it leads.
+    /// The current leader, which may be this node.
     package var leader: NodeID? {
         switch stage {
         case .follower(let leader): leader
@@ -81,10 +82,10 @@ package struct Election: Sendable {
         }
     }
 
-    /// Time went on: call it at `dueMs`, and while leading as often as heartbeats go out.
+    /// Advances time. Call this at `dueMs`, and at the heartbeat interval while this node is the leader.
     package mutating func ticked(nowMs: Int, standing: Standing) -> [Action] {
         if case .leader(var contact) = stage {
-            // Rule 5: it stops serving when it has not heard from a majority for an election timeout.
+            // Failover Rule 5: a leader steps down when no majority has responded for an election timeout.
             let lost = contact.isLost(standing.configuration, timeoutMs: electionTimeoutMs, nowMs: nowMs)
             stage = .leader(contact)
             return lost ? stopLeading(.quorumLost, nowMs: nowMs) : []
@@ -96,14 +97,15 @@ package struct Election: Sendable {
             return forgetLeader()
         }
         if standing.standsLast, !hasGivenWay, !alone {
-            // Whoever notices a silent leader does so within two timeouts: one more, and all had their turn.
+            // Every node detects a silent leader within two timeouts, so after one more all others have had a chance to campaign.
             (hasGivenWay, dueMs) = (true, nowMs + electionTimeoutMs)
             return forgetLeader()
         }
         return campaign(alone ? .vote : .preVote, nowMs: nowMs, standing: standing)
     }
 
-    /// A heartbeat or any data came over the link of a leader. One of an earlier epoch is nobody: tell it of `epoch`.
+    /// A heartbeat or other data arrived from a leader. A leader of an earlier epoch is ignored; the caller should send it the current
+    /// epoch.
     package mutating func heardLeader(_ id: NodeID, epoch: Epoch, nowMs: Int) -> [Action] {
         guard epoch >= self.epoch else { return [] }
         var actions = epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : []
@@ -116,7 +118,7 @@ package struct Election: Sendable {
         return actions
     }
 
-    /// The link to the leader broke, or it said that it stops: an election is due after a short random pause.
+    /// The link to the leader broke, or the leader announced that it is stopping. Schedules an election after a short random delay.
     package mutating func leaderGone(_ id: NodeID, nowMs: Int) -> [Action] {
         guard stage == .follower(leader: id) else { return [] }
         heardLeaderMs = nil
@@ -124,17 +126,17 @@ package struct Election: Sendable {
         return forgetLeader()
     }
 
-    /// A follower answered, in this epoch, the heartbeat that was sent to it at `sentMs`.
+    /// A follower acknowledged, in this epoch, the heartbeat that was sent to it at `sentMs`.
     package mutating func heard(from follower: NodeID, sentMs: Int) {
         guard case .leader(var contact) = stage else { return }
         contact.answered(by: follower, sentMs: sentMs)
         stage = .leader(contact)
     }
 
-    /// Some message told of this epoch.
+    /// A message carried this epoch. Adopts the epoch if it is later than the current one.
     package mutating func saw(_ epoch: Epoch, nowMs: Int) -> [Action] { epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : [] }
 
-    /// The leader gives up by itself; the others go first in the election that follows.
+    /// Steps down voluntarily, and lets the other nodes campaign first in the next election.
     package mutating func resign(_ why: StepDown, nowMs: Int) -> [Action] {
         guard isLeader else { return [] }
         let actions = stopLeading(why, nowMs: nowMs)
@@ -142,26 +144,26 @@ package struct Election: Sendable {
         return actions
     }
 
-    /// The leader asks `target` to follow it in office. It leads on until that one is elected, or for good if it is not.
+    /// Starts a leadership transfer to `target`. This node remains the leader unless and until `target` is elected.
     package func handOver(to target: NodeID) -> [Action] {
         isLeader && target != own ? [.send(.timeoutNow(epoch), to: target)] : []
     }
 
-    /// This node leads its epoch though nobody elected it: the first master of all, or one that goes on where no election is held.
+    /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster without elections.
     package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: own, sinceMs: nowMs, voters: [own])) }
 
-    /// An operator has this node stand at once, whoever leads.
+    /// Campaigns immediately at an operator's request, even if there is a leader.
     package mutating func stand(nowMs: Int, standing: Standing) -> [Action] {
         isLeader ? [] : campaign(.handOver, nowMs: nowMs, standing: standing)
     }
 
-    /// An operator makes this node leader of a new epoch whether or not others agree: what they have and this one has not is given up.
+    /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes have are lost.
     package mutating func leadByForce(nowMs: Int) -> [Action] {
         hardState = HardState(epoch: epoch.next, votedFor: own)
         return [.persist(hardState)] + lead(nowMs: nowMs)
     }
 
-    /// The leader asks this node to stand at once.
+    /// The leader asked this node to campaign immediately.
     package mutating func timeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: Standing) -> [Action] {
         guard epoch == self.epoch, leader == from, from != own, standing.mayStand(own) else { return [] }
         return campaign(.handOver, nowMs: nowMs, standing: standing)

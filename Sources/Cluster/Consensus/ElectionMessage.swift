@@ -1,32 +1,32 @@
 package import ClusterModel
 
-/// What nodes say to each other to find a leader. Any of it may be lost, late, twice or out of order.
+/// A message of the election protocol. Messages may be lost, delayed, duplicated or reordered.
 package enum ElectionMessage: Equatable, Sendable {
     case voteRequest(VoteRequest)
     case voteReply(VoteReply)
-    /// The leader of this epoch asks the one it is sent to for an election at once: a planned switch.
+    /// The leader of this epoch asks the recipient to start an election immediately, for a planned switchover.
     case timeoutNow(Epoch)
-    /// To a candidate whose configuration is older than the voter's, and to a voter that refused: its own may be the older one. A node that does not
-    /// lead installs it, durably, if it is newer than its own; it may come from anybody. Else the newer log and the newer configuration may be on two
-    /// nodes, of which neither can be elected.
+    /// Sent to a candidate whose configuration is older than the voter's, and to a voter that refused, whose own may be the older one. A
+    /// non-leader durably installs a newer configuration from any sender. Otherwise one node could have the newer log and another the newer
+    /// configuration, and neither could be elected.
     case configuration(Configuration)
 }
 
-/// A node asks for a vote, or whether it would get one.
+/// A request for a vote or a pre-vote.
 package struct VoteRequest: Equatable, Sendable {
     package enum Kind: Equatable, Sendable {
-        /// Would you vote for me? Binds nobody. (Raft dissertation, 9.6)
+        /// Asks whether the recipient would grant a vote. The reply is not binding. (Raft dissertation, 9.6)
         case preVote
         case vote
-        /// A vote in a planned switch: given although a leader is about.
+        /// A vote in a planned switchover, granted even though a leader is active.
         case handOver
     }
 
     package let kind: Kind
-    /// In which epoch the candidate would lead; with `preVote` the one after its own.
+    /// The epoch that the candidate would lead. For `preVote`, this is the epoch after the candidate's current one.
     package let epoch: Epoch
     package let logEnd: LogEnd
-    /// Of the configuration in whose name it stands.
+    /// The stamp of the configuration under which the candidate campaigns.
     package let stamp: ConfigurationStamp
 
     package init(kind: Kind, epoch: Epoch, logEnd: LogEnd, stamp: ConfigurationStamp) {
@@ -37,12 +37,12 @@ package struct VoteRequest: Equatable, Sendable {
     }
 }
 
-/// The answer to a `VoteRequest`.
+/// The response to a `VoteRequest`.
 package struct VoteReply: Equatable, Sendable {
     package let isPreVote: Bool
-    /// The epoch that was asked for.
+    /// The epoch in the request.
     package let asked: Epoch
-    /// The voter's own.
+    /// The voter's current epoch.
     package let epoch: Epoch
     package let isGranted: Bool
 

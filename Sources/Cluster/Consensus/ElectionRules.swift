@@ -1,12 +1,12 @@
 import ClusterModel
 
-/// Under which settings a cluster chooses its master by itself.
+/// The settings that determine whether a cluster elects its master automatically.
 package struct ElectionRules: Sendable {
-    /// Elections are wanted, and this node's database could be made a master's.
+    /// Automatic failover is enabled, and this node's database can be promoted to master.
     package let isAutomatic: Bool
-    /// An operator takes it that acknowledged writes may be lost.
+    /// The operator accepts that a failover may lose acknowledged writes.
     package let mayLoseWrites: Bool
-    /// How many nodes must hold a write, the master counted, where so many vote.
+    /// Returns the number of nodes, including the master, that must store a write, given the number of voters.
     package let copies: @Sendable (_ voters: Int) -> Int
 
     package init(isAutomatic: Bool, mayLoseWrites: Bool, copies: @escaping @Sendable (Int) -> Int) {
@@ -16,9 +16,9 @@ package struct ElectionRules: Sendable {
     }
 
     package func elects(_ configuration: Configuration) -> Bool {
-        // Two can't tell which of them is cut off.
+        // Two nodes cannot determine which of them is partitioned off.
         guard isAutomatic, configuration.voters.count >= 3 else { return false }
-        // All that are in sync hold each write, and the witness helps no other node.
+        // Every in-sync node stores each write, and the witness votes only for in-sync nodes.
         if configuration.witness != nil { return true }
         return configuration.allowsFailover(copies: copies(configuration.holders.count), mayLoseWrites: mayLoseWrites)
     }

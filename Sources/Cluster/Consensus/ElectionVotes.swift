@@ -1,64 +1,64 @@
 package import ClusterModel
 
 extension Election {
-    /// Somebody asks for this node's vote.
+    /// Handles a request for this node's vote.
     package mutating func received(_ request: VoteRequest, from candidate: NodeID, nowMs: Int, standing: Standing) -> [Action] {
         var actions: [Action] = []
         let isHeard = request.kind == .handOver || !isSticky(nowMs)
-        // A removed node's epoch disturbs nobody either: its configuration is an old one.
+        // A removed node has an old configuration, so its epoch cannot disrupt the cluster either.
         let isKnown = standing.configuration.isKnown && request.stamp >= standing.configuration.stamp
         if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adopt(request.epoch, nowMs: nowMs) }
-        // Rule 1: only for a candidate whose log is at least as up to date. Rule 7: a witness has none, and goes by its in-sync set.
+        // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses its in-sync set.
         let isUpToDate = standing.trusted?.contains(candidate) ?? (request.logEnd >= standing.leastForVote)
         let isFit = isHeard && isKnown && isVoter(candidate, request, standing) && isUpToDate
-        let isGranted = isFit && (request.kind == .preVote ? request.epoch > epoch : isFree(for: candidate, in: request.epoch))
-        if isGranted, request.kind != .preVote { actions += give(candidate, nowMs: nowMs) }
+        let isGranted = isFit && (request.kind == .preVote ? request.epoch > epoch : canVote(for: candidate, in: request.epoch))
+        if isGranted, request.kind != .preVote { actions += grantVote(candidate, nowMs: nowMs) }
         let reply = VoteReply(isPreVote: request.kind == .preVote, asked: request.epoch, epoch: epoch, isGranted: isGranted)
         actions.append(.send(.voteReply(reply), to: candidate))
         if request.stamp < standing.configuration.stamp { actions.append(.send(.configuration(standing.configuration), to: candidate)) }
         return actions
     }
 
-    /// Somebody answered.
+    /// Handles a voter's response.
     package mutating func received(_ reply: VoteReply, from voter: NodeID, nowMs: Int, standing: Standing) -> [Action] {
-        // The refuser may have the newer log, and not know that it is a voter.
-        let told = reply.isGranted ? [] : [Action.send(.configuration(standing.configuration), to: voter)]
-        guard reply.epoch <= epoch else { return adopt(reply.epoch, nowMs: nowMs) + told }
-        guard reply.isGranted else { return told }
+        // The node that refused may have the newer log without knowing that it is a voter.
+        let configurationUpdate = reply.isGranted ? [] : [Action.send(.configuration(standing.configuration), to: voter)]
+        guard reply.epoch <= epoch else { return adopt(reply.epoch, nowMs: nowMs) + configurationUpdate }
+        guard reply.isGranted else { return configurationUpdate }
         switch stage {
         case .preCandidate(var round) where reply.isPreVote && reply.asked == epoch.next:
             round.votes.insert(voter)
             stage = .preCandidate(round)
-            // It may have changed since it asked: what it stands with is what it stands with now.
+            // This node's state may have changed since it sent the pre-vote, so check its eligibility again.
             return round.isWon && standing.mayStand(own) ? campaign(.vote, nowMs: nowMs, standing: standing) : []
         case .candidate(var round) where !reply.isPreVote && reply.asked == epoch:
             round.votes.insert(voter)
             stage = .candidate(round)
-            // Votes were counted by the configuration it asked with.
+            // The votes are valid only for the configuration under which they were requested.
             return round.isWon && round.configuration == standing.configuration ? lead(nowMs: nowMs) : []
         case .preCandidate, .candidate, .follower, .leader: return []
         }
     }
 
-    /// A leader is about, as far as this node knows: it helps nobody to disturb it. (Raft dissertation, 4.2.3)
+    /// Leader stickiness: a node that believes a leader is active does not help candidates to depose it. (Raft dissertation, 4.2.3)
     private func isSticky(_ nowMs: Int) -> Bool { isLeader || heardLeaderMs.map { nowMs - $0 < electionTimeoutMs } ?? false }
 
-    /// Of the same configuration it must be a voter; of a later one than this node knows, it knows better.
+    /// The candidate must be a voter in this node's configuration, unless the candidate has a newer configuration.
     private func isVoter(_ candidate: NodeID, _ request: VoteRequest, _ standing: Standing) -> Bool {
         request.stamp > standing.configuration.stamp || standing.configuration.member(candidate)?.kind == .voter
     }
 
-    /// Rule 1: one vote an epoch.
-    private func isFree(for candidate: NodeID, in asked: Epoch) -> Bool {
+    /// Failover Rule 1: one vote per epoch.
+    private func canVote(for candidate: NodeID, in asked: Epoch) -> Bool {
         asked == epoch && (hardState.votedFor == nil || hardState.votedFor == candidate)
     }
 
-    private mutating func give(_ candidate: NodeID, nowMs: Int) -> [Action] {
+    private mutating func grantVote(_ candidate: NodeID, nowMs: Int) -> [Action] {
         wait(nowMs)
         guard hardState.votedFor != candidate else { return [] }
         hardState.votedFor = candidate
         stage = .follower(leader: nil)
-        // Rule 1: on disk before it is given.
+        // Failover Rule 1: the vote is persisted before it is sent.
         return [.persist(hardState)]
     }
 
@@ -86,7 +86,7 @@ extension Election {
         return [.lead(epoch)]
     }
 
-    /// A later epoch is under way: this node is in it from now on, as a follower.
+    /// Moves to a later epoch as a follower.
     mutating func adopt(_ later: Epoch, nowMs: Int) -> [Action] {
         var actions = isLeader ? stopLeading(.newerEpoch(later), nowMs: nowMs) : []
         hardState = HardState(epoch: later)
@@ -110,11 +110,10 @@ extension Election {
         return had == nil ? [] : [.follow(leader: nil, epoch)]
     }
 
-    /// Randomly longer than the timeout, so that they don't all stand at once.
+    /// Resets the election timer. The timeout is randomized so that nodes do not all campaign at once.
     mutating func wait(_ nowMs: Int) { dueMs = nowMs + random.number(in: electionTimeoutMs..<2 * electionTimeoutMs) }
 }
 
 extension Epoch {
-    /// The one after it.
     package var next: Epoch { Epoch(rawValue: rawValue + 1) }
 }

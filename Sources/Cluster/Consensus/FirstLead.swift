@@ -1,18 +1,18 @@
 package import ClusterModel
 
-/// Whether a node that starts leads without having been elected: the founder of a cluster, or the master of one that does not elect.
+/// Decides whether a starting node leads without an election: the node that bootstraps a cluster, or the master of one without elections.
 package struct FirstLead: Equatable, Sendable {
-    /// Its configuration made it master.
+    /// The node's settings make it the master.
     package let isFounder: Bool
-    /// It led when it ended, so its database may hold what no other node has.
+    /// The node was master when it stopped, so its database may contain writes that no other node has.
     package let wrote: Bool
-    /// What it remembers of elections.
+    /// The node's persisted election state.
     package let hardState: HardState
-    /// Others may have from it what its own disk lost.
+    /// Other nodes may have received transactions from this node that its own disk has lost.
     package let mayLackWhatItSent: Bool
-    /// Its list ended elections, and nodes that did not have it yet may have elected another.
+    /// The node's member list disabled elections, but nodes that did not have that list yet may have elected another master.
     package let othersMayElect: Bool
-    /// What became of its last writes as master is not known yet.
+    /// The outcome of the node's last writes as master is not known yet.
     package let isUnsettled: Bool
 
     package init(isFounder: Bool, wrote: Bool, hardState: HardState, mayLackWhatItSent: Bool, othersMayElect: Bool, isUnsettled: Bool) {
@@ -24,11 +24,11 @@ package struct FirstLead: Equatable, Sendable {
         self.isUnsettled = isUnsettled
     }
 
-    /// To be asked once more when the other members were asked for a later epoch: the list may have come meanwhile.
+    /// Call this again after querying the other members for a later epoch, because the member list may have arrived in the meantime.
     package func isAllowed(_ own: NodeID, _ configuration: Configuration, _ rules: ElectionRules) -> Bool {
-        // One that was taken out of its cluster, or has no vote in it, is not its master.
+        // A node that was removed from the cluster, or is not a voter, cannot be its master.
         guard !configuration.isKnown || configuration.member(own)?.kind == .voter else { return false }
-        // An epoch that it has seen, or voted in, and did not win is another's.
+        // An epoch that this node has seen or voted in, but did not win, belongs to another node.
         guard hardState.votedFor == own || hardState == .initial else { return false }
         if wrote { return !rules.elects(configuration) && !mayLackWhatItSent && !othersMayElect }
         return isFounder && !isUnsettled && (!configuration.isKnown || configuration.voters == [own])

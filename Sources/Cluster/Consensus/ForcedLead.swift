@@ -1,17 +1,18 @@
 package import ClusterModel
 
-/// A master by an operator's word, without the others: they may have been cut off from this node, not lost, and have gone on with a master of their own.
+/// Detects split brain after a forced promotion: the excluded nodes may only be partitioned off, and may have a master of their own.
 ///
-/// What the others acknowledged is on a majority; what this node acknowledged is on no other node. So it gives way once it has seen them serve for a while.
+/// Their acknowledged writes are on a majority, while this node's are on no other node. So this node steps down once it has seen their
+/// master serve for a while.
 package struct ForcedLead {
-    /// Since when, and when last, another node said that it leads.
+    /// Another node that claims to be the leader, with the times of its first and latest claim.
     private var rival: (id: NodeID, sinceMs: Int, lastMs: Int)?
 
     package init() {}
 
-    /// A node that was left out answered that it leads. True: this node is to give way.
+    /// An excluded node reported that it is the leader. Returns true if this node must step down.
     ///
-    /// A master that was frozen says so, too, until it notices that nobody follows it; that takes an election timeout.
+    /// A master that was frozen makes the same claim until it notices that it has no followers, which takes an election timeout.
     package mutating func saw(_ id: NodeID, electionTimeoutMs: Int, nowMs: Int) -> Bool {
         let isSame = rival.map { $0.id == id && nowMs - $0.lastMs <= 2 * max(1000, electionTimeoutMs) } ?? false
         let sinceMs = isSame ? rival?.sinceMs ?? nowMs : nowMs
@@ -21,8 +22,9 @@ package struct ForcedLead {
 }
 
 extension MemberList {
-    /// A master leads by force, and the nodes that were left out and are away are more than those that vote: they may live on, and then they count.
-    /// - Parameter connected: the nodes that follow it.
+    /// Whether the master was promoted by force and the unreachable excluded nodes outnumber the voters. Those nodes may still be running,
+    /// in which case they take precedence.
+    /// - Parameter connected: The nodes that follow the master.
     package func isOutnumbered(_ connected: Set<NodeID>) -> Bool {
         guard isForced else { return false }
         return configuration.members.count { $0.kind == .learner && !connected.contains($0.id) } > configuration.voters.count

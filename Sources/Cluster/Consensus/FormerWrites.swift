@@ -1,18 +1,18 @@
 package import ClusterModel
 
-/// What becomes of the last writes of a former master's database, when that is to start as a slave's.
+/// The fate of a former master's last writes when its database restarts as a slave.
 package enum FormerWrites: Equatable, Sendable {
-    /// The cluster has them, or there are none: the database starts as it is.
+    /// The cluster has the writes, or there are none: the database starts unchanged.
     case kept
-    /// The cluster does not have them: the database rolls them back as it starts.
+    /// The cluster does not have the writes: the database rolls them back at startup.
     case takenBack
-    /// The node's log still has them, and it is not known whether enough other nodes do: the database does not start yet.
+    /// The node's log still has the writes, but it is unknown whether a quorum does: the database does not start yet.
     case undecided
 
     /// - Parameters:
-    ///   - unsettled: the last of them; nil: none are in question.
-    ///   - history: the node's log, which is cut where the new master's differs.
-    ///   - commitment: what enough nodes hold, as the new master told.
+    ///   - unsettled: The last write in doubt, or nil if there is none.
+    ///   - history: The node's log, truncated where the new master's log differs.
+    ///   - commitment: The commit position reported by the new master.
     package init(upTo unsettled: Position?, _ history: LogHistory, _ commitment: Commitment) {
         guard let unsettled else {
             self = .kept

@@ -1,10 +1,10 @@
 package import ClusterModel
 
-/// What a node must remember of elections through a crash: Raft's `currentTerm` and `votedFor`.
+/// The election state that must survive a crash: Raft's `currentTerm` and `votedFor`.
 package struct HardState: Hashable, Sendable {
-    /// The highest epoch it has taken part in.
+    /// The highest epoch that the node has taken part in.
     package var epoch: Epoch
-    /// Who has its vote of that epoch.
+    /// The candidate that the node voted for in that epoch.
     package var votedFor: NodeID?
 
     package init(epoch: Epoch, votedFor: NodeID? = nil) {
@@ -12,6 +12,6 @@ package struct HardState: Hashable, Sendable {
         self.votedFor = votedFor
     }
 
-    /// Of a node that has seen no election. The first epoch belongs to whom the configuration made master: nobody is ever elected in it.
+    /// The state before any election. The first epoch has no election: it belongs to the node that the settings make master.
     package static let initial = HardState(epoch: .first)
 }

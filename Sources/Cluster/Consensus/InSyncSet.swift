@@ -1,12 +1,12 @@
 package import ClusterModel
 
-/// The nodes of which each holds all that is committed, as a leader wrote it down with the witness.
+/// The set of nodes that each store all committed transactions, as recorded on the witness by a leader.
 package struct InSyncRecord: Hashable, Sendable {
-    /// Of the leader that made it.
+    /// The epoch of the leader that created the record.
     package let epoch: Epoch
-    /// Its count of them.
+    /// The leader's sequence number for the record.
     package let number: UInt64
-    /// By id.
+    /// Sorted by ID.
     package let members: [NodeID]
 
     package init(epoch: Epoch, number: UInt64, members: [NodeID]) {
@@ -15,22 +15,22 @@ package struct InSyncRecord: Hashable, Sendable {
         self.members = members.sorted()
     }
 
-    /// Whether it takes the place of `other` on the witness's disk.
+    /// Whether this record supersedes `other` on the witness's disk.
     package func isNewer(than other: InSyncRecord?) -> Bool {
         guard let other else { return true }
         return (epoch, number) > (other.epoch, other.number)
     }
 }
 
-/// The leader's side of the in-sync set, in a configuration with a witness: all in it must hold a transaction before it is committed.
+/// The leader's side of the in-sync set in a cluster with a witness. A transaction commits only when all nodes in the set store it.
 ///
-/// The witness votes only for nodes in the set that it has on disk. So a node leaves the master's set only once the witness has stored the smaller one,
-/// and a new node is counted before the witness hears of it: while a change is on its way, both sets count.
+/// The witness votes only for nodes in the set on its disk. So a node leaves the master's set only after the witness has stored the smaller
+/// set, and a new node counts before the witness learns of it. While a change is in flight, the union of both sets counts.
 package struct InSyncSet: Equatable, Sendable {
     package enum Action: Equatable, Sendable {
-        /// To the witness, which answers when it is on its disk; again after each new link to it, until then.
+        /// Send the record to the witness, which responds once it is durable. Until then, resend it on each new link to the witness.
         case record(InSyncRecord)
-        /// All of these must hold a transaction from now on: for `QuorumTracker.configure`.
+        /// Require all of these nodes to store each transaction from now on, using `QuorumTracker.configure`.
         case count([NodeID])
     }
 
@@ -39,18 +39,18 @@ package struct InSyncSet: Equatable, Sendable {
     private let begun: Position
     private let configuration: Configuration
     private var number: UInt64 = 0
-    /// What the witness has of this leader; nil while it has nothing of it.
+    /// This leader's latest record on the witness, or nil if the witness has stored none yet.
     private var recorded: InSyncRecord?
-    /// On its way to the witness.
+    /// The record that is in flight to the witness.
     package private(set) var pending: InSyncRecord?
-    /// The witness was taken out of the cluster: the set stays as it is.
+    /// The witness was removed from the cluster, so the set no longer changes.
     private var isFrozen = false
 
-    /// A leader begins. What the witness has on disk it need not know: until it has recorded a set itself all data nodes count.
+    /// A new leader need not know the witness's stored set: all data nodes count until the leader has recorded a set of its own.
     ///
     /// - Parameters:
-    ///   - begun: the epoch's marker; where the leader goes on without one, or the witness came later, the end of its log when all data nodes began to
-    ///     count.
+    ///   - begun: The epoch's marker. If the leader resumes without a marker, or the witness joined later, the end of the leader's log at
+    /// the time when all data nodes began to count.
     package init(own: NodeID, epoch: Epoch, begun: Position, configuration: Configuration) {
         self.own = own
         self.epoch = epoch
@@ -58,18 +58,19 @@ package struct InSyncSet: Equatable, Sendable {
         self.configuration = configuration
     }
 
-    /// All of which must hold a transaction, now.
+    /// The nodes that must currently all store a transaction.
     package var counted: [NodeID] { Set(recorded?.members ?? configuration.holders).union(pending?.members ?? []).sorted() }
 
-    /// The fewest that a set may have: each majority without the witness must meet it.
+    /// The minimum size of the set: every majority that excludes the witness must intersect it.
     package var sizeMin: Int { max(1, configuration.holders.count - configuration.majority + 1) }
 
-    /// The leader finds that these data nodes keep up, itself included.
+    /// The leader found that these data nodes, including itself, are keeping up.
     ///
-    /// Rule 7. Nothing happens while another change is pending, or when too few would be left; nor before a majority has this leader's list of members on
-    /// disk: a list that an earlier leader had just taken the witness from could elect without meeting the set.
+    /// Failover Rule 7. Does nothing while another change is pending, if too few nodes would remain, or before a majority has stored this
+    /// leader's member list: a list from which an earlier leader had just removed the witness could elect with a majority that misses the
+    /// set.
     ///
-    /// - Parameter listHolders: who has the list.
+    /// - Parameter listHolders: The nodes that have stored the member list.
     package mutating func foundInSync(_ nodes: Set<NodeID>, quorum: QuorumTracker, listHolders: Set<NodeID>) -> [Action] {
         guard configuration.isMajority(listHolders) else { return [] }
         let next = configuration.holders.filter { nodes.contains($0) && (recorded?.members.contains($0) ?? false || holdsAll($0, quorum)) }
@@ -80,7 +81,7 @@ package struct InSyncSet: Equatable, Sendable {
         return [.count(counted), .record(record)]
     }
 
-    /// The witness has it on disk.
+    /// The witness has stored the record durably.
     package mutating func recorded(_ record: InSyncRecord) -> [Action] {
         guard record == pending, !isFrozen else { return [] }
         recorded = record
@@ -88,7 +89,7 @@ package struct InSyncSet: Equatable, Sendable {
         return [.count(counted)]
     }
 
-    /// The witness keeps a later record of this epoch: the leader's, from before it was restarted. It goes past that one.
+    /// The witness has a later record of this epoch, written by this leader before a restart. Resends the pending set with a higher number.
     package mutating func outnumbered(by kept: InSyncRecord) -> [Action] {
         guard let pending, kept.epoch == epoch, kept != pending, kept.number >= pending.number else { return [] }
         number = kept.number + 1
@@ -97,18 +98,20 @@ package struct InSyncSet: Equatable, Sendable {
         return [.record(record)]
     }
 
-    /// The cluster has no witness any more. Those counted count on, until nobody can be elected by the old configuration: `mayEnd`.
+    /// The witness was removed. The current set still counts until the old configuration can no longer elect a leader; see `mayEnd`.
     package mutating func witnessLeft() { isFrozen = true }
 
-    /// Whether the set counts no more: nobody can be elected by the old configuration. `holders`: who has the one without the witness on disk, and so
-    /// votes for no older one.
+    /// Whether the set can be dropped because the old configuration can no longer elect a leader. `holders` are the nodes that have stored
+    /// the configuration without the witness, and therefore vote for no candidate with an older one.
     ///
-    /// Once all of the set have the list, no other node can be elected: the witness votes for none of them, and each majority without the witness includes one of the set.
+    /// Once the whole set has the new list, no other node can win: the witness votes only for nodes in the set, and every majority without
+    /// the witness includes one of them.
     package func mayEnd(installedBy holders: Set<NodeID>) -> Bool {
         isFrozen && (holders.isSuperset(of: counted) || !configuration.isMajority(Set(configuration.voters).subtracting(holders)))
     }
 
-    /// Into the set comes only who holds, on disk, all that is committed; and what earlier leaders committed may be all that is before the marker.
+    /// A node joins the set only if it durably stores all committed entries. Earlier leaders may have committed everything before the
+    /// marker.
     private func holdsAll(_ node: NodeID, _ quorum: QuorumTracker) -> Bool {
         quorum.position(of: node) >= max(quorum.watermark, begun)
     }

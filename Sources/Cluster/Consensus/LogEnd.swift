@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The last entry of a log, as votes compare them: the epoch it was written in, then its place.
+/// The last entry of a log, ordered as elections require: by the epoch in which it was written, then by sequence number.
 ///
 /// Source: Ongaro and Ousterhout, In Search of an Understandable Consensus Algorithm, 5.4.1.
 package struct LogEnd: Hashable, Sendable, Comparable, CustomStringConvertible {
@@ -16,10 +16,10 @@ package struct LogEnd: Hashable, Sendable, Comparable, CustomStringConvertible {
         self.init(epoch: position.gtid?.epoch ?? Epoch(rawValue: 0), sequence: position.sequence)
     }
 
-    /// Of a log without entries: below every other.
+    /// The end of an empty log. Sorts before every other value.
     package static let start = LogEnd(.start)
 
-    /// Above every other: of a log that nobody can say the end of.
+    /// The end of a log whose extent cannot be determined. Sorts after every other value.
     package static let unknown = LogEnd(epoch: Epoch(rawValue: .max), sequence: .max)
 
     package var description: String { "\(epoch)/\(sequence)" }

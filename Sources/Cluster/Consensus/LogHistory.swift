@@ -1,8 +1,8 @@
 package import ClusterModel
 
-/// Who wrote a log, oldest first: for each writer the last sequence, as far back as is known; as MariaDB's `gtid_binlog_state` has it.
+/// The writers of a log, oldest first, each with its last sequence number, as far back as is known. Mirrors MariaDB's `gtid_binlog_state`.
 ///
-/// A writer is one node in one epoch, so its transactions stand together. Two logs that hold the same GTID are the same up to there.
+/// A writer is one node in one epoch, so its transactions are contiguous. Two logs that contain the same GTID are identical up to it.
 package struct LogHistory: Hashable, Sendable {
     /// Consecutive transactions of one writer.
     package struct Run: Hashable, Sendable {
@@ -18,24 +18,26 @@ package struct LogHistory: Hashable, Sendable {
     }
 
     package private(set) var runs: [Run] = []
-    /// Whether it reaches back to the first transaction of all.
+    /// Whether the history reaches back to the log's first transaction.
     package private(set) var isComplete: Bool
     /// Sessions of an external master that log under different server ids can begin a new run with every transaction.
     static let runsMax = 4096
 
-    /// Nothing known; of a log that is empty, if complete.
+    /// Creates a history with no runs. If complete, it describes an empty log.
     package init(isComplete: Bool) { self.isComplete = isComplete }
 
-    /// Nil when the sequences don't grow: this is no log's history.
+    /// Returns nil if the runs cannot describe a log: sequence numbers must increase, and adjacent runs must have different writers.
     package init?(_ runs: [Run], isComplete: Bool) {
         for (a, b) in zip(runs, runs.dropFirst()) where a.last >= b.last || a.server == b.server { return nil }
         self.runs = runs
         self.isComplete = isComplete
     }
 
-    /// What a GTID list tells, such as `gtid_binlog_state`: the last of each writer, in any order. An empty one is that of an empty log, and complete.
+    /// Creates a history from a GTID list such as `gtid_binlog_state` (each writer's last GTID, in any order). An empty list means an empty
+    /// log.
     ///
-    /// Only domain 0 counts. Where the sequences can't be those of one log, only the highest is taken: less is known then, nothing wrong.
+    /// Only domain 0 counts. If the sequence numbers cannot belong to one log, only the highest is used, which is incomplete but never
+    /// wrong.
     package init(state: [GTID]) {
         var runs: [Run] = []
         for gtid in state.filter({ $0.domain == 0 }).sorted(by: { $0.sequence < $1.sequence }) {
@@ -45,25 +47,24 @@ package struct LogHistory: Hashable, Sendable {
         self = LogHistory(runs, isComplete: state.isEmpty) ?? LogHistory(runs.suffix(1), isComplete: false) ?? LogHistory(isComplete: false)
     }
 
-    /// The last transaction of each run, in order: what a file's GTID list says of the files before it.
+    /// The last transaction of each run, in order. A binlog file's GTID list describes the preceding files in this form.
     package var state: [GTID] { runs.compactMap(\.end.gtid) }
 
     package var end: Position { runs.last?.end ?? .start }
 
-    /// Whether the log has this very transaction, as far as is known; it has what comes before the first.
+    /// Whether the log contains this exact transaction, as far as is known. Every log contains the start position.
     package func holds(_ position: Position) -> Bool {
         guard let gtid = position.gtid else { return true }
         guard let index = runs.firstIndex(where: { $0.last >= gtid.sequence }) else { return false }
         return runs[index].server == gtid.server
     }
 
-    /// Whether the log has another transaction in that place, for sure.
+    /// Whether the log is certain to contain a different transaction with this sequence number.
     package func contradicts(_ position: Position) -> Bool {
         guard let gtid = position.gtid, let index = runs.firstIndex(where: { $0.last >= gtid.sequence }) else { return false }
         return runs[index].server != gtid.server && (index > 0 || isComplete)
     }
 
-    /// The log grew by this transaction.
     package mutating func append(_ gtid: GTID) {
         precondition(gtid.sequence > end.sequence, "a log's sequence grows")
         if runs.last?.server == gtid.server {
@@ -77,14 +78,14 @@ package struct LogHistory: Hashable, Sendable {
         }
     }
 
-    /// The log as its leader's: what anybody has of this writer, it has.
+    /// Returns this history as a leader's log, which contains every transaction that any node has from the writer `server`.
     package func led(by server: UInt32) -> LogHistory {
         var led = self
         led.append(GTID(domain: 0, server: server, sequence: .max))
         return led
     }
 
-    /// The log was cut behind `position`, an entry of it.
+    /// Truncates the history after `position`, which must be an entry of the log.
     package mutating func cut(to position: Position) {
         while let last = runs.last, last.last > position.sequence {
             runs.removeLast()
@@ -93,15 +94,15 @@ package struct LogHistory: Hashable, Sendable {
         }
     }
 
-    /// From where this log, a leader's, is to be sent to a follower: behind the last entry common to both. Nil: none is known, the follower is to be
-    /// built from a snapshot.
+    /// Returns the last entry common to this log (a leader's) and a follower's, after which replication resumes. Returns nil if none is
+    /// known; the follower must then be rebuilt from a snapshot.
     package func resumePoint(for follower: LogHistory) -> Position? {
         for run in follower.runs.reversed() {
             guard let own = runs.last(where: { $0.server == run.server }) else { continue }
-            // The same writer's transactions up to one place are the same in both.
+            // Both logs have the same transactions of this writer up to the lower of the two sequence numbers.
             return Run(server: run.server, last: min(run.last, own.last)).end
         }
-        // Rule 8: what does not fit is rebuilt, never patched.
+        // Failover Rule 8: a log with nothing in common is rebuilt, never patched.
         return isComplete && follower.isComplete ? .start : nil
     }
 }

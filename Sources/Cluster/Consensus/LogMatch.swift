@@ -1,23 +1,23 @@
 package import ClusterModel
 
-/// What becomes of a follower's log, which has so much in common with its leader's.
+/// The result of comparing a follower's log with its leader's.
 package enum LogMatch: Equatable, Sendable {
-    /// It is the start of the leader's.
+    /// The follower's log is a prefix of the leader's.
     case same
-    /// Drop what the journal holds behind this, durably, before anything of the leader's is appended.
+    /// Durably truncate the journal after this position before appending any of the leader's entries.
     case cut(to: Position)
-    /// The leader's log does not hold what this database has applied: no cut mends that.
+    /// The follower's database has applied transactions that are not in the leader's log. Truncation cannot repair that.
     case diverged(common: Position, applied: Position)
 
     /// - Parameters:
-    ///   - common: the last entry that both logs have, as the leader found it.
-    ///   - logEnd: of the follower.
+    ///   - common: The last entry that both logs have, as determined by the leader.
+    ///   - logEnd: The end of the follower's log.
     package init(common: Position, logEnd: Position, applied: Position) {
-        // Rule 3: what was applied was below the watermark, and that is in every later leader's log.
+        // Failover Rule 3: applied entries were below the watermark, so they must be in every later leader's log.
         if common < applied {
             self = .diverged(common: common, applied: applied)
         } else {
-            // Rule 3: a journal that runs past the common prefix is cut there.
+            // Failover Rule 3: a journal that extends past the common prefix is truncated there.
             self = common == logEnd ? .same : .cut(to: common)
         }
     }

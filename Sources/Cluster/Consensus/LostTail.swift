@@ -1,24 +1,24 @@
 package import ClusterModel
 
-/// A log that ends before what its node once acknowledged: when it counts as whole again though it did not get that far, since no node has the rest any more.
+/// Decides when a log that lost acknowledged entries counts as complete again, even if it stays shorter because no node has those entries.
 package struct LostTail: Equatable, Sendable {
-    /// The end of the leader's log, when it was first heard over the link that stands.
+    /// The end of the leader's log as first reported over the current link.
     private var goal: Position?
 
     package init() {}
 
     package mutating func linkEnded() { goal = nil }
 
-    /// A leader was heard over a link on which the logs were matched, or the log got further. True: what the log has now is all that the node need
-    /// answer for.
+    /// Call this when a leader reports over a link whose logs were matched, or when the local log grows. Returns true once the node is no
+    /// longer accountable for anything beyond its current log.
     ///
     /// - Parameters:
-    ///   - leaderEnd: the end of the leader's log, as it told last.
-    ///   - durable: of this node's log.
+    ///   - leaderEnd: The end of the leader's log, as last reported.
+    ///   - durable: The durable end of this node's log.
     package mutating func isSettled(leaderEnd: Position, epoch: Epoch, durable: Position) -> Bool {
         let goal = goal ?? leaderEnd
         self.goal = goal
-        // With an entry of the leader's own epoch it has all that earlier leaders committed.
+        // A log with an entry from the leader's own epoch contains everything that earlier leaders committed.
         return durable >= goal && (epoch == .first || durable.gtid?.epoch == epoch)
     }
 }

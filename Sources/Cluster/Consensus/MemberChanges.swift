@@ -1,30 +1,30 @@
 package import ClusterModel
 
-/// The master's part in the list of members: founds it, lets nodes in, has them vote, takes them out.
+/// The master's membership state machine: it bootstraps the member list, and admits, promotes and removes nodes.
 ///
-///     begun() ── founding, or an elected leader's restamping ──► admit, promote, remove, in any order
+///     begun() ── bootstrap, or an elected leader's restamping ──► admit, promote, remove, in any order
 ///
-/// There is none before the list names the master itself: so no node can be let in before the cluster is founded.
+/// No instance exists until the list contains the master itself, so no node can be admitted before the cluster is bootstrapped.
 ///
-/// A node votes by the list that it has, even an old one. So after a change that ends elections, the master still waits for a majority, as before,
-/// until every voter of the old list has the new one on disk: `othersMayElect`. That flag is on the master's disk, too.
+/// A node votes according to the list that it has, even an old one. So after a change that disables elections, the master still waits for a
+/// majority until every voter of the old list has stored the new one. `othersMayElect` tracks this, and is persisted on the master.
 package struct MemberChanges: Sendable {
     package enum Action: Equatable, Sendable {
-        /// On the master's own disk before anything else is done, and before the change is answered. Where that fails nothing was changed.
+        /// Persist the list on the master before any other action and before responding. If that fails, nothing has changed.
         case install(MemberList)
-        /// To all members, and to what counts on this node.
+        /// Distribute the list to all members, and to the components of this node that count quorums.
         case spread
-        /// Before the change goes on: from now on a write must be held by so many of these.
+        /// Before the change continues, require `copies` of these voters to store each write.
         case count(voters: Set<NodeID>, copies: Int)
     }
 
-    /// What a change goes by: the master's count of who holds what.
+    /// The master's view of the cluster, against which a change is checked.
     package struct Facts: Sendable {
         package let rules: ElectionRules
         package let quorum: QuorumTracker
-        /// Of the master's log, durable.
+        /// The durable end of the master's log.
         package let logEnd: Position
-        /// Who follows the master now.
+        /// The nodes that currently follow the master.
         package let present: Set<NodeID>
 
         package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>) {
@@ -38,27 +38,27 @@ package struct MemberChanges: Sendable {
     private let own: Member
     private let epoch: Epoch
     package private(set) var list: MemberList
-    /// How changes follow on one another, where nodes choose their master by themselves; nil where they don't.
+    /// Sequences the changes in a cluster with automatic elections; nil in a cluster without them.
     private var reconfiguration: Reconfiguration?
-    /// Who has the list that counts on disk, as far as this node knows.
+    /// The nodes that are known to have stored the current list.
     package private(set) var installedBy: Set<NodeID> = []
-    /// The list ended elections, and some that vote may not have it yet. To be on the master's disk before the list is.
+    /// The list disabled elections, and some voters may not have it yet. The master must persist this flag before the list.
     package private(set) var othersMayElect: Bool
 
-    /// This node leads `epoch`: the list is its own from now on.
+    /// This node became leader of `epoch` and now owns the list.
     ///
     /// - Parameters:
-    ///   - own: this node, as it is now; its kind is the list's to say.
-    ///   - marker: the epoch's first entry; of no account where nobody is elected.
-    ///   - othersMayElect: as the disk has it.
+    ///   - own: This node's current identity and address. Its kind is taken from the list.
+    ///   - marker: The epoch's first entry. Ignored in a cluster without elections.
+    ///   - othersMayElect: The persisted value of the flag.
     package static func begun(
         own: Member, epoch: Epoch, list: MemberList, rules: ElectionRules, marker: Position, othersMayElect: Bool = false
     ) -> (MemberChanges, [Action]) {
         let known = list.configuration.member(own.id)
-        precondition(!list.configuration.isKnown || known?.uuid == own.uuid, "a master stands in its list, or founds it")
+        precondition(!list.configuration.isKnown || known?.uuid == own.uuid, "a master is in its member list, or bootstraps it")
         let elects = rules.elects(list.configuration)
         if known != nil, elects || othersMayElect {
-            // It may have moved, too.
+            // The master's address may have changed, too.
             let members = list.configuration.members.map {
                 $0.id == own.id ? Member(id: own.id, uuid: own.uuid, address: own.address, kind: $0.kind) : $0
             }
@@ -68,7 +68,7 @@ package struct MemberChanges: Sendable {
             let actions = new.beginReconfiguring(moved, marker: marker)
             return (new, actions)
         }
-        // The first master of all is the cluster's first member. That it moved no other node could say.
+        // The first master is the cluster's first member. Only the master itself can record a change of its address.
         let now = Member(id: own.id, uuid: own.uuid, address: own.address, kind: known?.kind ?? .voter)
         var new = MemberChanges(own: now, epoch: epoch, list: list)
         if now == known { return (new, []) }
@@ -97,7 +97,7 @@ package struct MemberChanges: Sendable {
         return Configuration(stamp: ConfigurationStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members)
     }
 
-    /// From here on nodes choose their master by themselves, and changes follow their rules.
+    /// Switches to the reconfiguration protocol that automatic elections require.
     private mutating func beginReconfiguring(_ list: MemberList, marker: Position) -> [Action] {
         let (new, _) = Reconfiguration.begun(own: own.id, epoch: epoch, marker: marker, configuration: list.configuration)
         reconfiguration = new
@@ -107,7 +107,7 @@ package struct MemberChanges: Sendable {
 
     // MARK: Changing
 
-    /// The settings may have changed since: to be called before each change, and what it says done.
+    /// Re-evaluates the settings, which may have changed. Call this before each change, and perform the returned actions.
     package mutating func reviewed(_ facts: Facts) -> [Action] {
         let elects = facts.rules.elects(configuration)
         if elects || installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
@@ -115,15 +115,15 @@ package struct MemberChanges: Sendable {
         return elects && reconfiguration == nil ? beginReconfiguring(list, marker: facts.logEnd) : []
     }
 
-    /// How many nodes must hold a write, where there is no witness.
+    /// Returns the number of nodes that must store a write in a cluster without a witness.
     package func copies(_ rules: ElectionRules) -> Int {
         let holders = configuration.holders.count
         let copies = rules.copies(holders)
-        // Whoever others may elect must have it.
+        // Any node that the others may elect must have the write.
         return othersMayElect ? max(copies, holders / 2 + 1) : copies
     }
 
-    /// The member that a node which wants to join is from now on; it is answered when the actions are done.
+    /// Admits a joining node and returns its member entry. Respond to the node only after performing the actions.
     package mutating func admit(_ applicant: Applicant, _ facts: Facts) throws(MembershipRefusal) -> (Member, [Action]) {
         let member = try list.admission(applicant, by: own)
         guard configuration.member(member.id) != member else { return (member, []) }
@@ -131,26 +131,26 @@ package struct MemberChanges: Sendable {
         return (member, try change(to: configuration.members.filter { $0.id != member.id } + [member], list.removed, facts))
     }
 
-    /// Whether a node that was admitted may be told its id now; otherwise it has to ask again. A later master that does not have this list would give the
-    /// same id to the next newcomer.
+    /// Whether an admitted node may be sent its ID now; otherwise it has to retry. A later master that does not have this list would assign
+    /// the same ID to the next new node.
     package func mayTellID(to applicant: Applicant) -> Bool {
         reconfiguration == nil || applicant.wanted != nil || configuration.isMajority(installedBy)
     }
 
-    /// Whoever leads next has this list, or a later one: what it says of members is so for good.
+    /// Whether the current list is committed, so that every future leader has this list or a later one.
     package var isSettled: Bool { reconfiguration == nil || configuration.isMajority(installedBy) }
 
-    /// It comes last, to data nodes that vote and know of each other.
+    /// A witness joins last, when the data nodes are voters and know of each other.
     private func checkWitness() throws(MembershipRefusal) {
         let holders = configuration.holders.count
         guard holders > 0, holders % 2 == 0 else { throw .witnessNeedsEven(holders: holders) }
         guard configuration.isMajority(installedBy) else { throw .notYet(.notInstalled) }
     }
 
-    /// Takes a node out for good.
+    /// Removes a node permanently.
     package mutating func remove(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> (Member, [Action]) {
         guard id != own.id, let member = configuration.member(id) else { throw .unknownNode(id) }
-        // Else nothing could be changed any more, nor written.
+        // Without a reachable majority, no further write or membership change would be possible.
         if reconfiguration != nil, member.kind == .voter {
             let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
             let here = facts.present.union([own.id])
@@ -160,12 +160,12 @@ package struct MemberChanges: Sendable {
         return (member, try change(to: configuration.members.filter { $0.id != id }, list.removed + [gone], facts))
     }
 
-    /// Has a learner vote that keeps up with the log. Where it answers `count`, that is done and it is asked again.
+    /// Promotes a learner that has caught up to voter. If this returns a `count` action, perform it and call this method again.
     package mutating func promote(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> [Action] {
         guard let member = configuration.member(id), member.kind == .learner else { return [] }
         let voters = Set(configuration.holders + [id])
         let copies = facts.rules.copies(voters.count)
-        // Before it counts for elections it has all that was acknowledged without it: from here on nothing is.
+        // A new voter must have every acknowledged write, so first stop acknowledging writes that only the master stores.
         if configuration.witness == nil, facts.quorum.copies < 2, copies > 1 { return [.count(voters: voters, copies: copies)] }
         guard facts.quorum.position(of: id) >= facts.quorum.watermark else { throw .notYet(.learnerBehind(id)) }
         return try change(to: configuration.members.map { $0.id == id ? $0.becoming(.voter) : $0 }, list.removed, facts)
@@ -194,10 +194,11 @@ package struct MemberChanges: Sendable {
         return [.install(list), .spread]
     }
 
-    /// The earlier lists named a witness, and it votes for no node that still has one of them. This must be on disk before the next change.
+    /// The earlier lists included a witness, which votes for no node that still has one of them. This must be persisted before the next
+    /// change.
     package mutating func olderListsElectNobody() { othersMayElect = false }
 
-    /// A node has the list with this stamp on disk.
+    /// A node has stored the list with this stamp.
     package mutating func installed(by id: NodeID, _ stamp: ConfigurationStamp) {
         reconfiguration?.installed(by: id, stamp)
         if stamp == configuration.stamp { installedBy.formUnion([id, own.id]) }

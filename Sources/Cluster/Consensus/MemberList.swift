@@ -1,8 +1,8 @@
 package import ClusterModel
 
-/// Who belongs to the cluster and who was taken out of it: each node keeps it on disk, the master alone changes it.
+/// The current and removed members of the cluster. Each node stores the list on disk, and only the master changes it.
 package struct MemberList: Hashable, Sendable {
-    /// A node that is not let in again. Its id is never given to another.
+    /// A node that cannot rejoin. Its ID is never reused.
     package struct Removed: Hashable, Sendable {
         package let uuid: String
         package let id: NodeID
@@ -17,7 +17,8 @@ package struct MemberList: Hashable, Sendable {
 
     package let configuration: Configuration
     package let removed: [Removed]
-    /// An operator made a master without some of the members, who may not know of it. So until all have the list: they may have a master of their own.
+    /// An operator forced a promotion without some members, which may have a master of their own. Stays set until all members have the
+    /// list.
     package let isForced: Bool
 
     package init(_ configuration: Configuration, removed: [Removed] = [], isForced: Bool = false) {
@@ -26,27 +27,28 @@ package struct MemberList: Hashable, Sendable {
         self.isForced = isForced
     }
 
-    /// Of a node that does not know its cluster yet.
+    /// The list of a node that does not know its cluster yet.
     package static let unknown = MemberList(.unknown)
 
     package func with(_ configuration: Configuration, isForced: Bool? = nil) -> MemberList {
         MemberList(configuration, removed: removed, isForced: isForced ?? self.isForced)
     }
 
-    /// Whether this very node is in it: the same id, of the same folder.
+    /// Whether the list contains this exact node, with the same ID and the same data directory UUID.
     package func holds(_ member: Member) -> Bool { configuration.member(member.id)?.uuid == member.uuid }
 
-    /// Whether a peer that says it is node `id` has a say on node `own`. Another folder under a member's id, or under this node's, has none.
+    /// Whether node `own` accepts a peer that claims to be node `id`. Rejects a peer that uses this node's ID, or a member's with another
+    /// UUID.
     package func hears(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
         id != own && configuration.member(id).map { $0.uuid == uuid } ?? !configuration.isKnown
     }
 }
 
-/// What binds a node to its line in the list of members.
+/// The values that tie a node to its entry in the member list.
 package struct NodeIdentity: Hashable, Sendable {
-    /// Nil before a master gave it one.
+    /// Nil until a master assigns an ID.
     package let id: NodeID?
-    /// Of its folder.
+    /// The UUID of the node's data directory.
     package let uuid: String
     package let isWitness: Bool
 
@@ -57,32 +59,32 @@ package struct NodeIdentity: Hashable, Sendable {
     }
 }
 
-/// Why a list of members can't be one that a cluster came to by its rules, or not one of this node's cluster.
+/// The reason that a member list is invalid, or does not belong to this node's cluster.
 ///
-/// All that counts votes and copies compares ids. That is sound as long as each id stands for one folder, on every node: so a list is looked at
-/// whenever it comes in, from the disk or from another node.
+/// Votes and copies are counted by node ID, which is safe only if each ID denotes the same data directory on every node. So every list is
+/// validated when it is read from disk or received from another node.
 package enum ListFault: Error, Equatable, Sendable {
     case twoOfOneID(NodeID)
     case twoOfOneUUID(NodeID, NodeID)
-    /// 255 stands for a node without an id.
+    /// A member has no valid ID. The value 255 denotes a node without an ID.
     case noID(String)
-    /// It has members, and none of them holds the log and votes.
+    /// The list has members, but none is a voting data node.
     case noVoter
     case twoWitnesses(NodeID, NodeID)
-    /// A node is in it and was removed, or its id is a removed node's.
+    /// A member's UUID or ID is also listed as removed.
     case removedAndMember(NodeID)
-    /// This node's id is that of another folder.
+    /// This node's ID belongs to a different data directory.
     case ownIDOfAnother(NodeID, uuid: String, address: String)
-    /// This node's folder stands under another id than the node has.
+    /// This node's data directory is listed under a different ID.
     case ownUnderOtherID(NodeID, own: NodeID?)
-    /// This node is neither in it nor removed.
+    /// This node is listed neither as a member nor as removed.
     case ownMissing
-    /// This node is a witness and the list has a data node in its place, or the other way round.
+    /// This node is a witness but is listed as a data node, or the reverse.
     case ownOfOtherKind(NodeID, listedAsWitness: Bool)
 }
 
 extension MemberList {
-    /// What is wrong with it by itself; nil: nothing.
+    /// The list's first internal inconsistency, or nil if there is none.
     package var fault: ListFault? {
         let members = configuration.members
         for (index, member) in members.enumerated() {
@@ -98,7 +100,7 @@ extension MemberList {
         return configuration.isKnown && configuration.holders.isEmpty ? .noVoter : nil
     }
 
-    /// What is wrong with it as this node's list; nil: nothing.
+    /// Returns the reason that the list is invalid for this node, or nil if it is valid.
     package func fault(for own: NodeIdentity) -> ListFault? {
         if let fault { return fault }
         guard configuration.isKnown else { return nil }

@@ -1,16 +1,16 @@
 package import ClusterModel
 
-/// Where a node is, as it answers another.
+/// A node's election status, as it reports it to a peer.
 package struct PeerStanding: Equatable, Sendable {
     package let id: NodeID
     package let epoch: Epoch
-    /// Whether it leads that epoch.
+    /// Whether the node is the leader of `epoch`.
     package let leads: Bool
-    /// It hears another that does.
+    /// Whether the node is in contact with another node that is the leader.
     package let follows: Bool
-    /// Nil: not known before its database runs.
+    /// Nil until the node's database is running.
     package let logEnd: LogEnd?
-    /// Its log is short: what it once acknowledged goes further.
+    /// The last entry that the node acknowledged; set only if its log has since lost that entry.
     package let acknowledged: LogEnd?
 
     package init(id: NodeID, epoch: Epoch, leads: Bool = false, follows: Bool = false, logEnd: LogEnd?, acknowledged: LogEnd? = nil) {

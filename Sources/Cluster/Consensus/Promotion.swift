@@ -1,32 +1,32 @@
 package import ClusterModel
 
-/// What comes of an operator's word that a node is to be master.
+/// The outcome of an operator's request to promote a node to master.
 package enum Promotion: Equatable, Sendable {
-    /// It stands for election: a majority is within reach.
+    /// A majority is reachable, so the node campaigns in a normal election.
     case stand
-    /// It leads without the votes of those that are away. `isSafe`: no acknowledged write can be lost by it, once those within reach have voted for it. Until
-    /// then what they answered binds them to nothing.
+    /// The node leads without the votes of the unreachable nodes. `isSafe` means that no acknowledged write can be lost, provided that the
+    /// reachable nodes vote for it first. Their earlier status responses are not binding.
     case lead(reached: Set<NodeID>, isSafe: Bool)
     case refused(Refusal)
 
     package enum Refusal: Equatable, Sendable {
-        /// It does not vote, or its log or database is not there yet.
+        /// The node is not a voter, or its log or database is not ready.
         case unfit
-        /// That one is master, and within reach.
+        /// The given node is the master and is reachable.
         case led(by: NodeID)
-        /// That one has more.
+        /// The given node has a more up-to-date log.
         case behind(NodeID, LogEnd)
-        /// What is within reach lacks something that was acknowledged.
+        /// The reachable nodes lack an acknowledged write.
         case short
-        /// Others may hold acknowledged writes that this node does not.
+        /// Unreachable nodes may have acknowledged writes that this node lacks.
         case tooFew(reached: Int)
     }
 }
 
 extension Configuration {
     /// - Parameters:
-    ///   - copies: how many nodes hold each acknowledged write at least.
-    ///   - isForced: though acknowledged writes can be lost by it.
+    ///   - copies: The minimum number of nodes that store each acknowledged write.
+    ///   - isForced: Promote the node even if acknowledged writes can be lost.
     package func promotion(
         of own: NodeID, _ standing: Standing?, epoch: Epoch, _ answers: [PeerStanding], copies: Int, isForced: Bool
     ) -> Promotion {
@@ -36,23 +36,23 @@ extension Configuration {
         if let best, let theirs = best.logEnd, standing.logEnd < theirs { return .refused(.behind(best.id, theirs)) }
         let isShort = standing.isShort || lacking(standing, answers) != nil
         if isShort, !isForced { return .refused(.short) }
-        // Who has no standing does not vote.
+        // A node that does not know the end of its log does not vote.
         let reached = Set(answers.filter { $0.logEnd != nil }.map(\.id)).union([own])
-        // Who once acknowledged more votes for nobody who has less.
+        // A node that once acknowledged more entries than the candidate has would refuse its vote.
         if isMajority(reached), !isShort { return .stand }
-        // Who follows a master, or is one, may acknowledge more at any moment.
+        // A node that is a master, or follows one, may acknowledge more writes at any moment.
         let still = Set(answers.filter { $0.logEnd != nil && $0.acknowledged == nil && !$0.follows && !$0.leads }.map(\.id)).union([own])
         let isSafe = !isShort && holdAll(still, copies: copies)
         return isSafe || isForced ? .lead(reached: reached, isSafe: isSafe) : .refused(.tooFew(reached: reached.count))
     }
 
-    /// Whether one of these nodes must have each acknowledged write, since every write is on so many.
+    /// Whether each acknowledged write must be on at least one of these nodes, given that every write is on `copies` nodes.
     package func holdAll(_ nodes: Set<NodeID>, copies: Int) -> Bool {
-        // With a witness the master may have gone on alone.
+        // With a witness, the master may have continued alone.
         holders.filter { nodes.contains($0) }.count > holders.count - (witness == nil ? copies : 1)
     }
 
-    /// Who lost a part of its log, and acknowledged more than the node has that is to lead; nil: nobody.
+    /// Returns a node that lost the end of its log and had acknowledged more than the candidate has, or nil if there is none.
     package func lacking(_ standing: Standing, _ answers: [PeerStanding]) -> NodeID? {
         answers.first { holders.contains($0.id) && standing.logEnd < $0.acknowledged ?? .start }?.id
     }

@@ -1,8 +1,8 @@
 package import ClusterModel
 
-/// Reads that must miss nothing acknowledged before they came: each waits until a majority has answered a heartbeat that was sent after it.
+/// A queue of linearizable reads. Each read waits until a majority has acknowledged a heartbeat that was sent after the read arrived.
 ///
-/// Heartbeats are numbered, not timed: within one millisecond a heartbeat may have left before the read came.
+/// Heartbeats are numbered rather than timed, because a heartbeat and a later read can fall within the same millisecond.
 ///
 /// Source: Ongaro's dissertation, 6.4.
 package struct ReadIndex<Read> {
@@ -11,7 +11,7 @@ package struct ReadIndex<Read> {
         let read: Read
     }
 
-    /// The last heartbeat that was sent.
+    /// The number of the last heartbeat sent.
     package private(set) var heartbeat: UInt64 = 0
     private var waiting: [Waiting] = []
 
@@ -19,18 +19,19 @@ package struct ReadIndex<Read> {
 
     package var count: Int { waiting.count }
 
-    /// A heartbeat is about to be sent, of the next number.
+    /// The next heartbeat is about to be sent.
     package mutating func heartbeatBegan() { heartbeat += 1 }
 
     package mutating func came(_ read: Read) { waiting.append(Waiting(heartbeat: heartbeat + 1, read: read)) }
 
-    /// A majority, the leader counted, has answered this heartbeat, and so all before it. Gives the reads that may be answered now.
+    /// A majority, including the leader, has acknowledged this heartbeat and thus all earlier ones. Returns the reads that may now be
+    /// served.
     package mutating func answered(_ heartbeat: UInt64) -> [Read] {
-        // Rule 5: none of that majority had seen a later epoch when the read came.
+        // Failover Rule 5: no node in that majority had seen a later epoch when the read arrived.
         take { $0.heartbeat <= heartbeat }
     }
 
-    /// Takes the first ones out for which that holds.
+    /// Removes and returns the oldest reads for as long as they satisfy the predicate.
     package mutating func take(while holds: (Read) -> Bool) -> [Read] { take { holds($0.read) } }
 
     private mutating func take(_ holds: (Waiting) -> Bool) -> [Read] {
@@ -44,9 +45,9 @@ extension ReadIndex: Sendable where Read: Sendable {}
 extension ReadIndex.Waiting: Sendable where Read: Sendable {}
 
 extension Configuration {
-    /// The newest heartbeat of a leader that a majority has answered, the leader counted.
+    /// Returns the newest heartbeat that a majority, including the leader, has acknowledged.
     ///
-    /// - Parameter answered: the newest heartbeat that this voter has answered; 0: none.
+    /// - Parameter answered: Returns the newest heartbeat that a voter has acknowledged, or 0 if there is none.
     package func newestAnswered(to leader: NodeID, sent: UInt64, by answered: (NodeID) -> UInt64) -> UInt64 {
         let others = voters.filter { $0 != leader }.map(answered)
         return ([sent] + others).sorted(by: >)[(others.count + 1) / 2]

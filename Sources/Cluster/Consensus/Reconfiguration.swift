@@ -2,43 +2,43 @@ package import ClusterModel
 
 /// Changes the configuration under one leader, one voter at a time.
 ///
-/// Source: Schultz, Dardik and Tripakis, 2021: a configuration may be followed by another once a majority of it holds it in the leader's epoch, and
-/// once it has committed what its predecessors may have committed.
+/// Source: Schultz, Dardik and Tripakis, 2021. A configuration may be replaced once a majority of its voters stores it in the leader's
+/// epoch, and once it has committed everything that its predecessors may have committed.
 package struct Reconfiguration: Sendable {
     package enum Action: Equatable, Sendable {
-        /// On the leader's own disk, before it is sent or counts.
+        /// Persist the configuration on the leader before it is sent or takes effect.
         case install(Configuration)
-        /// To all members of it.
+        /// Send the configuration to all of its members.
         case send(Configuration)
     }
 
     package enum Refusal: Error, Equatable, Sendable {
-        /// No majority holds the present one yet.
+        /// No majority has stored the current configuration yet.
         case notInstalled
         /// The epoch's first entry is not committed yet.
         case epochNotCommitted
-        /// What was in the log when the present one began is not held by a quorum of it yet.
+        /// A quorum of the current configuration does not yet store the log as it was when that configuration took effect.
         case logNotCommitted
         case moreThanOneVoter
         case noVoterLeft
-        /// It would vote before it holds what is committed.
+        /// The learner would become a voter before it has all committed entries.
         case learnerBehind(NodeID)
-        /// With a witness the data nodes that vote are those that there were when it came.
+        /// The voting data nodes cannot change while the cluster has a witness.
         case witnessCounts
-        /// It makes an even number of votes an odd one.
+        /// A witness may only be added to an even number of voters.
         case witnessNeedsEven
     }
 
     private let own: NodeID
     package private(set) var configuration: Configuration
-    /// The end of the leader's log when `configuration` began.
+    /// The end of the leader's log when `configuration` took effect.
     private var logEnd: Position
-    /// Who has it on disk, as far as the leader knows.
+    /// The nodes that are known to have stored `configuration`.
     package private(set) var holders: Set<NodeID> = []
 
-    /// A leader begins: the same members, under its own epoch's stamp.
+    /// Starts a new leader's epoch with the same members under a new stamp.
     ///
-    /// - Parameter marker: the epoch's first entry, the last of its log now.
+    /// - Parameter marker: The epoch's first entry, which is currently the last entry of the log.
     package static func begun(own: NodeID, epoch: Epoch, marker: Position, configuration: Configuration) -> (Reconfiguration, [Action]) {
         var new = Reconfiguration(own: own, configuration: configuration, logEnd: marker)
         let actions = new.begin(configuration.restamped(in: epoch), logEnd: marker)
@@ -51,24 +51,24 @@ package struct Reconfiguration: Sendable {
         self.logEnd = logEnd
     }
 
-    /// A node, this one included, has the configuration with this stamp on disk, in this leader's epoch.
+    /// A node, possibly this one, has stored the configuration with this stamp in this leader's epoch.
     package mutating func installed(by node: NodeID, _ stamp: ConfigurationStamp) {
         if stamp == configuration.stamp { holders.insert(node) }
     }
 
-    /// Why the next change has to wait; nil: it need not.
+    /// Returns the reason that the next change must wait, or nil if it can proceed.
     package func refusal(_ quorum: QuorumTracker) -> Refusal? {
         guard configuration.isMajority(holders) else { return .notInstalled }
         guard quorum.hasCommittedEpoch else { return .epochNotCommitted }
-        // Held by a quorum of *this* configuration: that the watermark is past it may be the old one's doing.
+        // Require a quorum of *this* configuration: the watermark may have advanced under the previous one.
         return quorum.isHeld(logEnd) ? nil : .logNotCommitted
     }
 
-    /// Puts other members in place of the present ones.
+    /// Replaces the current members.
     ///
-    /// - Parameter logEnd: of the leader, now.
+    /// - Parameter logEnd: The current end of the leader's log.
     package mutating func propose(_ members: [Member], quorum: QuorumTracker, logEnd: Position) throws(Refusal) -> [Action] {
-        // Where a node is changes nobody's vote, and who moved may be needed to have the present list held.
+        // An address change affects no vote, and the node that moved may be needed for a majority to store the current list.
         if !isMove(to: members), let refusal = refusal(quorum) { throw refusal }
         let stamp = ConfigurationStamp(epoch: configuration.stamp.epoch, version: configuration.stamp.version + 1)
         let next = Configuration(stamp: stamp, members: members)
@@ -81,20 +81,21 @@ package struct Reconfiguration: Sendable {
         return begin(next, logEnd: logEnd)
     }
 
-    /// The same nodes, elsewhere.
+    /// Whether the members are unchanged except for their addresses.
     private func isMove(to members: [Member]) -> Bool {
         members.count == configuration.members.count
             && members.allSatisfy { new in configuration.member(new.id).map { $0.uuid == new.uuid && $0.kind == new.kind } ?? false }
     }
 
-    /// The witness comes when all data nodes vote, and goes when the rest can do without it; with it the data nodes stay who they are.
+    /// A witness is added once all data nodes vote, and removed only if the rest can do without it. In between, the voting data nodes are
+    /// fixed.
     private func check(witnessOf next: Configuration, copies: Int) throws(Refusal) {
         switch (configuration.witness, next.witness) {
         case (nil, nil): return
         case (let old, let new) where old == new || old == nil || new == nil:
             guard next.holders == configuration.holders else { throw .witnessCounts }
             if old == nil, next.holders.count % 2 != 0 { throw .witnessNeedsEven }
-            // Without it each majority must meet those that hold what is committed: the in-sync set.
+            // Without the witness, every majority must intersect the nodes that store the committed entries: the in-sync set.
             if new == nil, !next.allowsFailover(copies: copies, mayLoseWrites: false) { throw .logNotCommitted }
         default: throw .witnessCounts
         }

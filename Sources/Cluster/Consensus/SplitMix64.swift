@@ -1,4 +1,4 @@
-/// A small source of random numbers that gives the same from the same seed: a machine's chance comes in as a value.
+/// A small seeded random number generator, which keeps the state machines that use it deterministic.
 ///
 /// Source: Steele, Lea and Flood, Fast Splittable Pseudorandom Number Generators, 2014.
 package struct SplitMix64: RandomNumberGenerator, Sendable {
@@ -14,6 +14,6 @@ package struct SplitMix64: RandomNumberGenerator, Sendable {
         return z ^ (z >> 31)
     }
 
-    /// A number of `range`, which is not empty.
+    /// Returns a random number in `range`, which must not be empty.
     package mutating func number(in range: Range<Int>) -> Int { range.lowerBound + Int(next() % UInt64(range.count)) }
 }

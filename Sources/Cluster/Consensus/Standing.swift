@@ -1,18 +1,19 @@
 package import ClusterModel
 
-/// What of a node counts in an election, at the moment of the event.
+/// The state of a node that matters to an election, captured at the time of an event.
 package struct Standing: Equatable, Sendable {
-    /// The last entry of its log: database and journal.
+    /// The last entry of the node's log, which consists of its database and its journal.
     package let logEnd: LogEnd
-    /// The last entry that it ever acknowledged to hold. Its log ends before that only where its disk lost some; votes go by what was acknowledged,
-    /// since that is what a leader counted.
+    /// The last entry that the node ever acknowledged. The log ends earlier only if the disk lost data. Votes use the acknowledged
+    /// position, because that is the one that a leader counted.
     package let acknowledged: LogEnd
     package let configuration: Configuration
-    /// Whether it could serve: a private database that runs, failover automatic, nothing being built. One that could not votes nevertheless.
+    /// Whether the node could serve: its private database is running, failover is automatic, and no rebuild is active. It votes either way.
     package let isElectable: Bool
-    /// Its database can't get to the end of the log now. It is a candidate only where nobody else is elected: it may be the only one that has the whole log, and can send it to the others.
+    /// The database cannot currently apply the whole log, so the node campaigns only if no other is elected. It may be the only node with
+    /// the complete log, which it can still send to the others.
     package let standsLast: Bool
-    /// A witness's: for whom it may vote, whatever their logs. Nil: this node is no witness.
+    /// On a witness, the nodes that it may vote for regardless of their logs. Nil on a data node.
     package let trusted: [NodeID]?
 
     package init(
@@ -27,12 +28,12 @@ package struct Standing: Equatable, Sendable {
         self.standsLast = standsLast
     }
 
-    /// Its log has become shorter than what it once acknowledged.
+    /// Whether the log has lost entries that the node once acknowledged.
     package var isShort: Bool { logEnd < acknowledged }
 
-    /// Rule 1: what a candidate's log must have for this node's vote. A log that lost its end votes as the whole one would have.
+    /// Failover Rule 1: the minimum log end that a candidate needs for this node's vote. A node that lost entries votes as if it had them.
     package var leastForVote: LogEnd { max(logEnd, acknowledged) }
 
-    /// Learners and witnesses never lead, nor does one whose log is short.
+    /// Learners, witnesses and nodes whose log lost acknowledged entries never campaign.
     package func mayStand(_ own: NodeID) -> Bool { isElectable && !isShort && configuration.member(own)?.kind == .voter }
 }

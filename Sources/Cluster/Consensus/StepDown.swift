@@ -1,14 +1,14 @@
 package import ClusterModel
 
-/// Why a node no longer leads.
+/// The reason that a leader steps down.
 package enum StepDown: Equatable, Sendable {
-    /// Somebody is in a later epoch.
+    /// Another node is in a later epoch.
     case newerEpoch(Epoch)
-    /// No majority answered for an election timeout.
+    /// No majority responded for an election timeout.
     case quorumLost
-    /// Another leads in the same epoch: a node's memory of its vote is not its own. Never, unless a folder was copied or set back.
+    /// Another node leads the same epoch. This happens only if a data directory, and the vote stored in it, was copied or rolled back.
     case otherLeader(NodeID)
-    /// An operator made this node master without the others, and they have a master of their own.
+    /// An operator promoted this node by force, and the excluded nodes have a master of their own.
     case othersWentOn(NodeID)
     case databaseFailed
     case removed

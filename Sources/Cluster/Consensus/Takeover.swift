@@ -1,44 +1,44 @@
 package import ClusterModel
 
-/// The way of a node from its election to serving clients, and back.
+/// The phases that a node goes through between winning an election and serving clients.
 ///
 ///     shipping ──marker committed──► applying ──applied──► opening ──opened──► serving
 ///        └──────────┴─ lost, failed: it follows again ───────┴─ lost, failed: the database restarts as a slave
 package struct Takeover: Equatable, Sendable {
     package enum Phase: Equatable, Sendable {
-        /// The journal's tail and the marker are on their way to a quorum.
+        /// The journal's tail and the epoch marker are being replicated to a quorum.
         case shipping
-        /// The database applies them.
+        /// The database is applying the tail and the marker.
         case applying
-        /// Full durability, the commit gate armed, no longer read-only: some SQL.
+        /// SQL statements are restoring full durability, enabling the commit gate and turning off read-only mode.
         case opening
         case serving
         case ended
     }
 
     package enum Action: Equatable, Sendable {
-        /// Behind the journal's tail, in the journal.
+        /// Append the epoch marker to the journal.
         case appendMarker(GTID)
-        /// Let the database apply the journal up to here.
+        /// Let the database apply the journal up to this position.
         case apply(through: Position)
-        /// Restore full durability, arm the commit gate, make this the `server_id` that writes, open.
+        /// Restore full durability, enable the commit gate, set this `server_id`, and allow writes.
         case open(server: UInt32)
-        /// Clients may come.
+        /// Start serving clients.
         case serve
-        /// Give up the epoch: tell the election.
+        /// Give up leadership by calling `Election.resign`.
         case resign(StepDown)
     }
 
     package let epoch: Epoch
-    /// The epoch's first entry: when it is committed, so is everything before it.
+    /// The epoch's first entry. Committing it commits all earlier entries.
     package let marker: GTID
     package private(set) var phase = Phase.shipping
 
-    /// This node won `epoch`; its log ends at `logEnd`. Nil when the epoch is beyond what a `server_id` can name.
+    /// This node won `epoch`, and its log ends at `logEnd`. Returns nil if the epoch is too large to encode in a `server_id`.
     package static func begun(_ epoch: Epoch, own: NodeID, logEnd: Position) -> (Takeover, [Action])? {
         guard let writer = WriterID(epoch: epoch, node: own) else { return nil }
         let takeover = Takeover(epoch: epoch, marker: GTID(domain: 0, server: writer.server, sequence: logEnd.sequence + 1))
-        // Rule 2: the tail is not applied yet; it may still be cut by another leader.
+        // Failover Rule 2: the tail is not applied yet, because another leader may still truncate it.
         return (takeover, [.appendMarker(takeover.marker)])
     }
 
@@ -47,9 +47,9 @@ package struct Takeover: Equatable, Sendable {
         self.marker = marker
     }
 
-    /// Enough nodes hold everything up to `position`.
+    /// A quorum stores everything up to `position`.
     package mutating func watermarkMoved(to position: Position) -> [Action] {
-        // Rule 2, and rule 4 for a master that restarts: nobody is served before the whole tail is on a quorum under the new epoch.
+        // Failover Rule 2, and rule 4 for a restarted master: serve no client until a quorum has the whole tail in the new epoch.
         guard phase == .shipping, position.sequence >= marker.sequence else { return [] }
         phase = .applying
         return [.apply(through: Position(marker))]
@@ -62,20 +62,20 @@ package struct Takeover: Equatable, Sendable {
         return [.open(server: marker.server)]
     }
 
-    /// The database takes writes, each behind the gate.
+    /// The database accepts writes, and each commit waits at the commit gate.
     package mutating func opened() -> [Action] {
         guard phase == .opening else { return [] }
         phase = .serving
         return [.serve]
     }
 
-    /// Whether the database has been a slave's all along. If not, then when this node ceases to lead, the uncommitted tail of its binlog goes to the journal,
-    /// and the database is restarted as a slave, which rolls that back.
+    /// Whether the database is still configured as a slave. If it is not and this node steps down, the uncommitted tail of the binlog is
+    /// moved to the journal, and the database restarts as a slave, which rolls that tail back.
     ///
-    /// Rule 4: commits that wait are taken back, not let through.
+    /// Failover Rule 4: waiting commits are rolled back, never released.
     package var isUntouched: Bool { phase == .shipping || phase == .applying }
 
-    /// The database died, or would not apply or open.
+    /// The database crashed, or failed to apply the journal or to open for writes.
     package mutating func databaseFailed() -> [Action] {
         guard phase != .ended else { return [] }
         phase = .ended
