@@ -1,12 +1,12 @@
 package import ClusterModel
 
-/// How many bytes of the log a slave has not applied. Transactions that came between two looks at the journal count as being of one size, and those that
-/// have not come yet as being like the last ones.
+/// Estimates how many bytes of the log a slave has not applied. Transactions that arrived between two samples of the journal are assumed to
+/// be of equal size, and those not received yet are assumed to resemble the latest ones.
 package struct Backlog: Sendable {
     private static let spansMax = 1024
 
     private var spans: [JournalSegment] = []
-    /// The journal's newest file at the last look.
+    /// The journal's newest segment at the last sample.
     private var newest: JournalSegment?
 
     package init() {}
@@ -21,7 +21,7 @@ package struct Backlog: Sendable {
         spans.removeFirst(spans.dropLast().prefix { $0.last <= applied }.count)
     }
 
-    /// Nil: it is behind, and has seen no transaction to go by.
+    /// Returns nil if the slave is behind but has seen no transaction on which to base an estimate.
     package func bytes(from applied: Position, to master: Position) -> Int? {
         guard applied < master else { return 0 }
         guard !spans.isEmpty else { return nil }

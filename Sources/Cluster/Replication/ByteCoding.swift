@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// Writes the fields of a frame: little-endian numbers, byte strings with a 32-bit count before them.
+/// Writes the fields of a frame: little-endian integers, and byte strings with a 32-bit length prefix.
 struct ByteWriter {
     var bytes: [UInt8] = []
 
@@ -22,7 +22,7 @@ struct ByteWriter {
         for row in rows { fields(row) }
     }
 
-    /// Texts, some of which may be missing.
+    /// Writes a list of optional strings.
     mutating func fields(_ values: [String?]) {
         number(UInt32(values.count))
         for value in values {
@@ -32,7 +32,7 @@ struct ByteWriter {
     }
 }
 
-/// Reads the fields of a frame; nil where they run out or make no sense.
+/// Reads the fields of a frame. Each method returns nil if the input is truncated or invalid.
 struct ByteReader {
     private var rest: UnsafeRawBufferPointer
 

@@ -1,7 +1,7 @@
 import BinlogFormat
 package import ClusterModel
 
-/// Where in the master's binlog the transactions end whose commits wait, oldest first.
+/// The binlog coordinates at which the transactions that await a semi-sync ack end, oldest first.
 package struct CommitPlaces: Sendable {
     private var file: [UInt8] = []
     private var offset: UInt64 = 0
@@ -10,19 +10,19 @@ package struct CommitPlaces: Sendable {
 
     package init() {}
 
-    /// The reader begins again: what still waits is asked for again.
+    /// The binlog reader restarts. Transactions that are still waiting will be read again.
     package mutating func reset() { self = CommitPlaces() }
 
-    /// Follows the file and the offset. `event`: as the database sent it.
+    /// Tracks the binlog file and offset. `event` must be exactly as the database sent it.
     package mutating func passed(_ event: UnsafeRawBufferPointer) {
         guard let header = EventHeader(event) else { return }
         if header.type == .rotate {
-            // Its checksum, there even before checksums are agreed on, is no part of the name.
+            // Strip the checksum from the name. It is present even before checksums are negotiated.
             let name = event.dropFirst(EventHeader.byteCount + 8).dropLast(4)
             file = Array(name)
             offset = 0
         } else if header.endPosition != 0 {
-            // An event tells 32 bits of it; one transaction can make a file longer.
+            // An event carries only the low 32 bits of the offset, but a single transaction can make a file larger than that.
             let low = UInt64(header.endPosition)
             let high = offset & ~0xffff_ffff
             offset = high + low < offset ? high + (1 << 32) + low : high + low
@@ -32,13 +32,13 @@ package struct CommitPlaces: Sendable {
         }
     }
 
-    /// Behind the event that passed last.
+    /// The coordinates just after the last event.
     package var place: BinlogPlace { BinlogPlace(file: file, offset: offset) }
 
-    /// The transaction that ends here waits.
+    /// Records that the transaction that ends at the current coordinates awaits an ack.
     package mutating func waits(_ position: Position) { waiting.append((position, place)) }
 
-    /// What to acknowledge now that everything up to `position` is held by enough nodes; nil: nothing that waits.
+    /// Returns the coordinates to acknowledge now that a quorum stores everything up to `position`, or nil if that releases no commit.
     package mutating func release(upTo position: Position) -> BinlogPlace? {
         var last: BinlogPlace?
         while released < waiting.count, waiting[released].position <= position {

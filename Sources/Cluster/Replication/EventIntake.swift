@@ -1,87 +1,88 @@
 import BinlogFormat
 import ClusterModel
 
-/// Takes the master's events as they come, cut anywhere, and says what the journal is to do with them.
+/// Parses the master's event stream, which may be split at any byte, and returns the actions to perform on the journal.
 ///
-/// A large event is handed on piece by piece: nobody holds it, nor is held up by it. Its transaction counts as whole only once its last byte came and its
-/// checksum is right.
+/// A large event is forwarded in pieces, so it is never buffered whole and stalls nothing. Its transaction counts as complete only after
+/// the last byte has arrived and the checksum is valid.
 struct EventIntake: Sendable {
     private let checksum: Checksum
     private var groups = GroupTracker()
-    /// The last whole transaction.
+    /// The last complete transaction.
     private var last = Position.start
-    /// Of an event of which too little came to judge it.
-    private var beginning: [UInt8] = []
-    /// An event that was judged and is not all there yet, and the transaction that is whole with it.
-    private var underWay: (sum: EventSum, ends: GTID?)?
+    /// The first bytes of an event, still too few to classify it.
+    private var eventPrefix: [UInt8] = []
+    /// An event that is classified but only partly received, and the transaction that it completes, if any.
+    private var partialEvent: (sum: EventSum, ends: GTID?)?
 
     init(_ checksum: @escaping Checksum) { self.checksum = checksum }
 
-    /// What comes next follows on `position`.
+    /// Starts a stream that continues after `position`.
     mutating func begin(after position: Position) {
-        (last, beginning, underWay) = (position, [], nil)
+        (last, eventPrefix, partialEvent) = (position, [], nil)
         groups.reset()
     }
 
-    /// Takes the next bytes. Unless `isMore`, they begin with an event, and an earlier event that was not whole is dropped. When it throws, what `actions` holds by then is still to be done.
+    /// Consumes the next bytes. Unless `isMore` is set, they start a new event, and any incomplete earlier event is dropped. If this
+    /// throws, the caller must still perform the actions added so far.
     mutating func take(_ bytes: [UInt8], isMore: Bool, _ actions: inout [SlaveLink.Action]) throws(LinkRefusal) {
-        if !isMore, underWay != nil || !beginning.isEmpty {
-            (beginning, underWay) = ([], nil)
+        if !isMore, partialEvent != nil || !eventPrefix.isEmpty {
+            (eventPrefix, partialEvent) = ([], nil)
             groups.reset()
             actions.append(.dropOpenGroup)
         }
-        let events = beginning.isEmpty ? bytes : beginning + bytes
-        beginning = []
-        var walk = Walk()
-        while walk.end < events.count, try step(events, &walk, &actions) {}
-        let end = walk.end
-        flush(events, &walk, &actions)
-        if end < events.count { beginning = Array(events[end...]) }
+        let events = eventPrefix.isEmpty ? bytes : eventPrefix + bytes
+        eventPrefix = []
+        var scan = Scan()
+        while scan.end < events.count, try step(events, &scan, &actions) {}
+        let end = scan.end
+        flush(events, &scan, &actions)
+        if end < events.count { eventPrefix = Array(events[end...]) }
     }
 
-    /// Where a walk over the bytes is: what is already judged but not yet handed on.
-    private struct Walk {
+    /// The progress of a scan: the range of bytes that is parsed but not yet forwarded.
+    private struct Scan {
         var start = 0
         var end = 0
         var wholeEnd: Int?
         var through: GTID?
     }
 
-    /// False where more must come first.
-    private mutating func step(_ events: [UInt8], _ walk: inout Walk, _ actions: inout [SlaveLink.Action]) throws(LinkRefusal) -> Bool {
-        if underWay != nil {
-            try goOn(events, &walk)
+    /// Returns false if more input is needed.
+    private mutating func step(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [SlaveLink.Action]) throws(LinkRefusal) -> Bool {
+        if partialEvent != nil {
+            try continueEvent(events, &scan)
             return true
         }
-        let at = walk.end
-        guard let (header, bytes, step) = try judge(events, at) else { return false }
+        let at = scan.end
+        guard let (header, bytes, step) = try classify(events, at) else { return false }
         let isWhole = bytes == header.eventBytes
         switch step {
         case .success(.groupBegan(let gtid)) where isWhole:
             try accept(gtid)
-            // Transactions of one writer only: the journal's history grows by the last of what it is given.
-            if let through = walk.through, through.server != gtid.server { flush(events, &walk, &actions) }
-            walk.end = at + bytes
+            // Each append covers only one writer, because the journal's history records only the last transaction of an append.
+            if let through = scan.through, through.server != gtid.server { flush(events, &scan, &actions) }
+            scan.end = at + bytes
         case .success(.groupContinued):
-            walk.end = at + bytes
+            scan.end = at + bytes
             if !isWhole { begin(header, events[at...], ends: nil) }
         case .success(.groupEnded(let gtid)):
-            walk.end = at + bytes
-            if isWhole { ended(gtid, &walk) } else { begin(header, events[at...], ends: gtid) }
+            scan.end = at + bytes
+            if isWhole { ended(gtid, &scan) } else { begin(header, events[at...], ends: gtid) }
         case .success(.formatDescription) where isWhole:
-            flush(events, &walk, &actions)
+            flush(events, &scan, &actions)
             actions.append(.format(try format(events, at, header)))
-            walk.end = at + bytes
-            walk.start = walk.end
+            scan.end = at + bytes
+            scan.start = scan.end
         case .success(.ignored) where isWhole:
-            flush(events, &walk, &actions)
-            walk.end = at + bytes
-            walk.start = walk.end
+            flush(events, &scan, &actions)
+            scan.end = at + bytes
+            scan.start = scan.end
         case .success(.groupBegan), .success(.formatDescription), .success(.ignored):
             throw LinkRefusal(.badStream, BinlogError.tooLarge(bytes: header.eventBytes).description)
         case .failure(.groupInterrupted):
-            // The master's database died while it wrote this transaction. The event at hand is judged again, between groups.
-            flush(events, &walk, &actions)
+            // The master's database crashed while writing this transaction. The current event is parsed again, outside any group.
+            flush(events, &scan, &actions)
             actions.append(.dropOpenGroup)
         case .failure(let error):
             throw LinkRefusal(.badStream, error.description)
@@ -89,8 +90,8 @@ struct EventIntake: Sendable {
         return true
     }
 
-    /// The event at hand, how much of it is there, and what it means; nil where too little of it is.
-    private mutating func judge(_ events: [UInt8], _ at: Int) throws(LinkRefusal) -> (EventHeader, Int, Result<EventStep, BinlogError>)? {
+    /// Returns the event's header, the number of its bytes available, and its classification, or nil if too few bytes are available.
+    private mutating func classify(_ events: [UInt8], _ at: Int) throws(LinkRefusal) -> (EventHeader, Int, Result<EventStep, BinlogError>)? {
         var groups = self.groups
         defer { self.groups = groups }
         return try events.withUnsafeBytes { bytes -> Result<(EventHeader, Int, Result<EventStep, BinlogError>)?, LinkRefusal> in
@@ -110,25 +111,25 @@ struct EventIntake: Sendable {
     private mutating func begin(_ header: EventHeader, _ piece: ArraySlice<UInt8>, ends: GTID?) {
         var sum = EventSum(eventBytes: header.eventBytes)
         piece.withUnsafeBytes { sum.take($0, checksum) }
-        underWay = (sum, ends)
+        partialEvent = (sum, ends)
     }
 
-    private mutating func goOn(_ events: [UInt8], _ walk: inout Walk) throws(LinkRefusal) {
-        guard var sum = underWay?.sum else { return }
-        let ends = underWay?.ends
-        let piece = events[walk.end...].prefix(sum.left)
+    private mutating func continueEvent(_ events: [UInt8], _ scan: inout Scan) throws(LinkRefusal) {
+        guard var sum = partialEvent?.sum else { return }
+        let ends = partialEvent?.ends
+        let piece = events[scan.end...].prefix(sum.left)
         piece.withUnsafeBytes { sum.take($0, checksum) }
-        walk.end = piece.endIndex
-        underWay = sum.left > 0 ? (sum, ends) : nil
+        scan.end = piece.endIndex
+        partialEvent = sum.left > 0 ? (sum, ends) : nil
         guard sum.left == 0 else { return }
         guard sum.isRight else { throw LinkRefusal(.badStream, BinlogError.badChecksum.description) }
-        if let ends { ended(ends, &walk) }
+        if let ends { ended(ends, &scan) }
     }
 
-    private mutating func ended(_ gtid: GTID, _ walk: inout Walk) {
+    private mutating func ended(_ gtid: GTID, _ scan: inout Scan) {
         last = Position(gtid)
-        walk.wholeEnd = walk.end
-        walk.through = gtid
+        scan.wholeEnd = scan.end
+        scan.through = gtid
     }
 
     private func accept(_ gtid: GTID) throws(LinkRefusal) {
@@ -138,7 +139,7 @@ struct EventIntake: Sendable {
         guard gtid.sequence > last.sequence else {
             throw LinkRefusal(.badStream, "transaction \(gtid) came after \(last): the master's binlog goes backwards")
         }
-        // Lost on the way it comes over the next link; missing in the binlog, that is what the master says then.
+        // A transaction lost in transit is resent over the next link. If the binlog lacks it, the master reports that then.
         guard last.isFollowed(by: gtid) else { throw LinkRefusal(.badStream, BinlogError.gap(gtid, after: last).description) }
     }
 
@@ -154,14 +155,14 @@ struct EventIntake: Sendable {
         }
     }
 
-    private func flush(_ events: [UInt8], _ walk: inout Walk, _ actions: inout [SlaveLink.Action]) {
-        if walk.end > walk.start {
-            let whole = walk.start == 0 && walk.end == events.count
-            let bytes = whole ? events : Array(events[walk.start..<walk.end])
-            actions.append(.append(bytes, through: walk.through, wholeBytes: walk.wholeEnd.map { $0 - walk.start } ?? 0))
+    private func flush(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [SlaveLink.Action]) {
+        if scan.end > scan.start {
+            let whole = scan.start == 0 && scan.end == events.count
+            let bytes = whole ? events : Array(events[scan.start..<scan.end])
+            actions.append(.append(bytes, through: scan.through, wholeBytes: scan.wholeEnd.map { $0 - scan.start } ?? 0))
         }
-        walk.start = walk.end
-        walk.wholeEnd = nil
-        walk.through = nil
+        scan.start = scan.end
+        scan.wholeEnd = nil
+        scan.through = nil
     }
 }

@@ -1,14 +1,14 @@
-/// How often something happens, by counts of short spans.
+/// Measures a rate by counting occurrences in short intervals.
 package struct EventRate: Sendable {
     private static let spanMs = 20
     private var spanBeganMs = 0
     private var counted = 0
-    /// That of the last span that is over; nothing since then counts as it did.
+    /// The rate in the last completed interval. Occurrences since then are not included.
     package private(set) var perSecond = 0
 
     package init() {}
 
-    /// So many more happened.
+    /// Records `number` more occurrences.
     package mutating func count(_ number: Int = 1, nowMs: Int) {
         let elapsed = nowMs - spanBeganMs
         if elapsed >= Self.spanMs {

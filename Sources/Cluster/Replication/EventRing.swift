@@ -1,20 +1,20 @@
 package import ClusterModel
 
-/// The newest events of a binlog, in batches: what several readers that keep up share.
+/// A buffer of the newest binlog events, in batches, shared by the readers that are caught up.
 ///
-/// It grows at its end; its owner drops the oldest batches when it holds more than it may.
+/// Batches are appended at the end. The owner drops the oldest ones when the buffer exceeds its limit.
 package struct EventRing: Sendable {
     package struct Batch: Sendable {
-        /// As they go over the wire.
+        /// The events in wire format.
         package let frame: [UInt8]
-        /// The last whole transaction up to its end.
+        /// The last complete transaction up to the end of the batch.
         package let last: Position
-        /// It ends within a transaction.
+        /// Whether the batch ends inside a transaction.
         package let isOpen: Bool
     }
 
     private let bytesMax: Int
-    /// Those before `dead` are dropped.
+    /// The batches before index `dead` have been dropped.
     private var batches: [Batch] = []
     private var dead = 0
     private var base: Position
@@ -23,13 +23,13 @@ package struct EventRing: Sendable {
     package private(set) var first = 0
     package private(set) var bytes = 0
 
-    /// Begins empty, after `position`.
+    /// Creates an empty buffer that starts after `position`.
     package init(after position: Position, bytesMax: Int) {
         base = position
         self.bytesMax = bytesMax
     }
 
-    /// The number that the next batch gets.
+    /// The number of the next batch to be appended.
     package var end: Int { first + batches.count - dead }
     package var isOverfull: Bool { bytes > bytesMax }
 
@@ -38,7 +38,7 @@ package struct EventRing: Sendable {
         bytes += frame.count
     }
 
-    /// Nil: dropped, or not there yet.
+    /// Returns nil if the batch was dropped or does not exist yet.
     package func batch(_ number: Int) -> Batch? { number >= first && number < end ? batches[dead + number - first] : nil }
 
     package mutating func dropFirst() {
@@ -49,13 +49,13 @@ package struct EventRing: Sendable {
         batches[dead] = Batch(frame: [], last: oldest.last, isOpen: oldest.isOpen)
         dead += 1
         first += 1
-        // Not for each: the rest would be moved for each.
+        // Compact only occasionally, because each compaction moves all remaining batches.
         guard dead >= 64, dead * 2 >= batches.count else { return }
         batches.removeSubrange(..<dead)
         dead = 0
     }
 
-    /// The batch that a reader goes on with who has all up to `position`; nil when no batch begins there.
+    /// Returns the next batch for a reader that has everything up to `position`, or nil if no batch starts there.
     package func follower(of position: Position) -> Int? {
         if position == base, !baseIsOpen { return first }
         var (low, high) = (dead, batches.count)
@@ -63,7 +63,7 @@ package struct EventRing: Sendable {
             let middle = (low + high) / 2
             if batches[middle].last < position { low = middle + 1 } else { high = middle }
         }
-        // Of those that end with the same transaction, only the first ends right behind it.
+        // Among batches with the same last transaction, only the first can end exactly at that transaction's end.
         guard low < batches.count, batches[low].last == position, !batches[low].isOpen else { return nil }
         return first + low - dead + 1
     }

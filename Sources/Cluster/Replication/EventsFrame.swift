@@ -1,4 +1,4 @@
-/// A frame of events that grows event by event, as it goes over the wire.
+/// Builds an events frame in wire format, one event at a time.
 package struct EventsFrame: Sendable {
     private var bytes: [UInt8] = []
 
@@ -6,7 +6,7 @@ package struct EventsFrame: Sendable {
 
     package var eventBytes: Int { max(0, bytes.count - Frame.headBytes) }
 
-    /// `isMore`: these bytes go on with an event that was begun.
+    /// `isMore` means that the bytes continue an event that was started earlier.
     package mutating func append(_ event: UnsafeRawBufferPointer, isMore: Bool = false) {
         if bytes.isEmpty {
             bytes.reserveCapacity(Frame.headBytes + event.count)
@@ -15,7 +15,7 @@ package struct EventsFrame: Sendable {
         bytes.append(contentsOf: event)
     }
 
-    /// The whole frame; this one is empty again. `pack` compresses the events, or gives nothing where that is of no use.
+    /// Returns the finished frame and resets the builder. `pack` compresses the events, or returns nil if that is not worthwhile.
     package mutating func take(_ pack: (UnsafeRawBufferPointer) -> [UInt8]?) -> [UInt8] {
         guard eventBytes <= Frame.packedEventBytesMax else { return take() }
         let packed = bytes.withUnsafeBytes { pack(UnsafeRawBufferPointer(rebasing: $0.dropFirst(Frame.headBytes))) }
@@ -26,7 +26,7 @@ package struct EventsFrame: Sendable {
         return frame
     }
 
-    /// The whole frame as it is; this one is empty again.
+    /// Returns the finished frame uncompressed and resets the builder.
     package mutating func take() -> [UInt8] {
         withUnsafeBytes(of: UInt32(bytes.count - 4).littleEndian) { length in for (index, byte) in length.enumerated() { bytes[index] = byte } }
         defer { bytes = [] }
@@ -34,7 +34,7 @@ package struct EventsFrame: Sendable {
     }
 }
 
-/// A frame of events that waits to be sent: whole, or cut into smaller ones where the link is slow.
+/// An events frame that is waiting to be sent, either whole or split into smaller frames on a slow link.
 package struct WaitingFrame: Sendable {
     private let frame: [UInt8]
     private var sent = Frame.headBytes
@@ -43,13 +43,13 @@ package struct WaitingFrame: Sendable {
 
     package var isSent: Bool { sent >= frame.count }
 
-    /// How long the next frame is, if it should be of so many bytes. What is compressed can't be cut.
+    /// Returns the length of the next frame, given a target length. A compressed frame cannot be split.
     package func nextBytes(upTo bytes: Int) -> Int {
         let left = frame.count - sent + Frame.headBytes
         return Frame.Kind(rawValue: frame[4])?.isPackedLog ?? false ? left : min(left, max(bytes, 2 * Frame.headBytes))
     }
 
-    /// Appends a frame of that length.
+    /// Appends the next frame, of the given length, to `out`.
     package mutating func takeNext(_ bytes: Int, into out: inout [UInt8]) {
         let end = sent + bytes - Frame.headBytes
         if end == frame.count, sent == Frame.headBytes {

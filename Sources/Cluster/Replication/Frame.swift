@@ -1,59 +1,60 @@
 package import ClusterModel
 
-/// What two nodes say to each other on a link, after the line `.link 1`.
+/// A message between two nodes on a link, which starts with the line `.link 1`.
 ///
-/// On the wire: the length of what follows (32 bits, little-endian), the kind (one byte), the fields.
+/// Wire format: the length of the rest (32 bits, little-endian), the kind (one byte), then the fields.
 package enum Frame: Equatable, Sendable {
-    /// Master to slave: who it is, and a number to prove the secret on.
+    /// Master to slave: the master's identity, and a nonce for the proof of the cluster secret.
     case challenge(Challenge)
-    /// Slave to master: who it is, and its proof.
+    /// Slave to master: the slave's identity and its proof.
     case hello(Hello)
-    /// Master to slave: its own proof, and the slave's id.
+    /// Master to slave: the master's proof and the slave's ID.
     case welcome(Welcome)
-    /// Either way, before it closes: why.
+    /// Either direction: the reason that the sender is about to close the link.
     case refused(LinkRefusal)
-    /// Slave to master: send what comes next. Of each writer of its log the last transaction, oldest first, as far back as it knows.
+    /// Slave to master: requests the log. Lists the last transaction of each known writer of the slave's log, oldest first.
     case resume([GTID])
-    /// Master to slave: the last transaction that both logs have; what the slave has beyond it goes, and what comes next follows on it.
+    /// Master to slave: the last transaction common to both logs. The slave discards anything after it, and the stream resumes there.
     case resumeAt(Position)
-    /// Master to slave: who belongs to the cluster, in the master's words.
+    /// Master to slave: the member list, serialized as text.
     case members(String)
-    /// Either way, from protocol version 2 on. The master sends its own after the hello, and the slave answers with its own.
+    /// Either direction, from protocol version 2 on. The master sends its profile after the hello, and the slave responds with its own.
     case profile(NodeProfile)
-    /// Master to slave: binlog events, as its database logged them. The first begins here; the last may go on in what follows.
+    /// Master to slave: binlog events as the database logged them. Starts at an event boundary; the last event may continue in later
+    /// frames.
     case events([UInt8])
-    /// Master to slave: the bytes that come next, wherever the frame before ended.
+    /// Master to slave: the bytes that follow the previous frame, which may have ended inside an event.
     case moreEvents([UInt8])
-    /// Master to slave: the bytes of either of these, compressed by zlib, and how many they are.
+    /// Master to slave: the payload of `events` or `moreEvents` compressed with zlib, and its uncompressed length.
     case packedEvents(count: UInt32, isMore: Bool = false, [UInt8])
-    /// Master to slave: its binlog no longer holds, or never held, what the slave asked for.
+    /// Master to slave: the master's binlog no longer contains, or never contained, the requested transactions.
     case gone(String)
-    /// Master to slave, at every heartbeat: how far it is, and everybody it knows.
+    /// Master to slave: the master's position and the status of all nodes that it knows.
     case heartbeat(Heartbeat)
-    /// Slave to master: how far it is.
+    /// Slave to master: the slave's replication progress.
     case ack(Ack)
-    /// Slave to master: up to where must a read see that came now?
+    /// Slave to master: requests the position that a read arriving now must observe.
     case readIndex(UInt64)
-    /// Master to slave: the answer, or why there is none.
+    /// Master to slave: the response to `readIndex`, or the reason that it was refused.
     case readAnswer(UInt64, Position, refusal: String)
-    /// Master to slave: more may be applied.
+    /// Master to slave: the commit position advanced, so more may be applied.
     case committed(Commitment)
-    /// Between peers: send a whole copy of the database, of this kind.
+    /// Between peers: requests a full copy of the database, of the given kind.
     case snapshotWanted(SnapshotKind)
-    /// The answer: it comes after so many others have theirs. Told again and again, as a sign of life.
+    /// The number of requests queued ahead of this snapshot request. Sent repeatedly as a keepalive.
     case snapshotQueued(ahead: UInt32)
-    /// The next piece of the copy's stream.
+    /// The next piece of the snapshot stream.
     case snapshotData([UInt8])
-    /// That was all of it.
+    /// The end of the snapshot stream.
     case snapshotDone(SnapshotDone)
 
-    /// What the whole stream of a snapshot must come to.
+    /// The trailer of a snapshot stream, against which the receiver verifies it.
     package struct SnapshotDone: Equatable, Sendable {
-        /// Of the stream.
+        /// The length of the stream.
         package var bytes: UInt64
-        /// XXH3 of the stream, 16 bytes, big-endian.
+        /// The XXH3 hash of the stream: 16 bytes, big-endian.
         package var digest: [UInt8]
-        /// What the copied database had executed.
+        /// The position that the copied database had executed.
         package var position: Position
 
         package init(bytes: UInt64, digest: [UInt8], position: Position) {
@@ -62,31 +63,31 @@ package enum Frame: Equatable, Sendable {
             self.position = position
         }
     }
-    /// On a connection between peers, where one asks: a request, its fields.
+    /// Between peers: an RPC request, as a list of fields.
     case ask([String?])
-    /// The answer: rows of fields.
+    /// The RPC response, as rows of fields.
     case response([[String?]])
-    /// Why there is no answer.
+    /// The reason that an RPC request failed.
     case requestFailed([String?])
 
     package struct Challenge: Equatable, Sendable {
         package var cluster: String
         package var master: NodeID
         package var epoch: Epoch
-        /// Whether the master has a secret and will ask for a proof.
+        /// Whether the master has a cluster secret and requires a proof.
         package var secured: Bool
-        /// 32 random bytes, then the uuid of the master's folder. Earlier releases leave that out, and take it for more random bytes.
+        /// 32 random bytes, then the UUID of the master's data directory. Earlier releases omit the UUID and treat it as more random bytes.
         package var nonce: [UInt8]
 
         private static let randomBytes = 32
         private static let uuidBytesMax = 32
 
-        /// - Parameter uuid: one that is too long, as none of a node is, is left out.
+        /// - Parameter uuid: Omitted if it is too long, which a node's UUID never is.
         static func nonce(_ random: [UInt8], uuid: String) -> [UInt8] {
             uuid.utf8.count <= uuidBytesMax && random.count == randomBytes ? random + Array(uuid.utf8) : random
         }
 
-        /// Of the master's folder; nil where it does not say.
+        /// The UUID of the master's data directory, or nil if the master did not send it.
         package var uuid: String? {
             nonce.count > Self.randomBytes ? String(decoding: nonce[Self.randomBytes...], as: UTF8.self) : nil
         }
@@ -102,15 +103,15 @@ package enum Frame: Equatable, Sendable {
 
     package struct Hello: Equatable, Sendable {
         package var cluster: String
-        /// Made once with the node's data directory, so that a node is known again.
+        /// Generated once with the node's data directory. Identifies the node when it reconnects.
         package var uuid: String
-        /// The id it has or wants; 0 asks for one.
+        /// The ID that the node has or requests; 0 asks the master to assign one.
         package var id: UInt32
-        /// Where its clients reach it.
+        /// The address at which clients reach the node.
         package var address: String
         package var nonce: [UInt8]
         package var proof: [UInt8]
-        /// It wants to vote and hold no data.
+        /// Whether the node joins as a witness, which votes but stores no data.
         package var isWitness: Bool
 
         package init(
@@ -139,9 +140,9 @@ package enum Frame: Equatable, Sendable {
     package struct Heartbeat: Equatable, Sendable {
         package var position: Position
         package var committed: Commitment
-        /// Counts the master's heartbeats; an ack tells the last that was heard.
+        /// The heartbeat's sequence number. An ack reports the last one received.
         package var number: UInt64
-        /// The master's clock, milliseconds since 1970; only differences count.
+        /// The master's clock, in milliseconds since 1970. Only differences are meaningful.
         package var clockMs: UInt64
         package var nodes: [NodeStatus]
 
@@ -155,17 +156,17 @@ package enum Frame: Equatable, Sendable {
     }
 
     package struct Ack: Equatable, Sendable {
-        /// On the slave's disk.
+        /// The last transaction on the slave's disk.
         package var received: Position
-        /// Executed by the slave's database.
+        /// The last transaction that the slave's database has executed.
         package var applied: Position
-        /// One word on how the slave is; after a blank, why, where it can't apply.
+        /// The slave's state as one word. If the slave cannot apply, a space and the reason follow.
         package var state: String
-        /// The last heartbeat it heard.
+        /// The number of the last heartbeat received.
         package var heartbeat: UInt64
-        /// Which list of members it has on disk.
+        /// Identifies the member list that the slave has stored.
         package var members: String
-        /// Bytes of frames of events that it has taken over this link, so that more may follow: see `FlightWindow`.
+        /// The total bytes of events frames that the slave has consumed on this link, for flow control. See `FlightWindow`.
         package var taken: UInt64
 
         package init(received: Position, applied: Position, state: String, heartbeat: UInt64, members: String = "", taken: UInt64 = 0) {
@@ -179,15 +180,15 @@ package enum Frame: Equatable, Sendable {
     }
 }
 
-/// What a copy of a database is made of.
+/// The format of a database snapshot.
 package enum SnapshotKind: UInt8, Sendable, CaseIterable {
-    /// The server's files.
+    /// The server's data files.
     case physical = 0
-    /// Statements that build databases and rows, for a server whose files are not the node's.
+    /// SQL statements that recreate the databases and rows, for a server whose files the node does not manage.
     case logical = 1
 }
 
-/// Why a node does not talk to another.
+/// The reason that a node refuses or closes a link.
 package struct LinkRefusal: Error, Equatable, Sendable {
     package enum Reason: UInt8, Sendable, CaseIterable {
         case otherCluster = 1
@@ -199,29 +200,29 @@ package struct LinkRefusal: Error, Equatable, Sendable {
         case shuttingDown = 7
         case silent = 8
         case badStream = 9
-        /// It has no snapshots to give, now or later.
+        /// The node cannot provide snapshots, now or later.
         case noSnapshot = 10
-        /// This one broke off; another may come through.
+        /// This snapshot failed, but a retry may succeed.
         case snapshotFailed = 11
         case removed = 12
-        /// It may be let in a little later.
+        /// The node may be admitted if it retries shortly.
         case notYet = 13
-        /// A change of master came after the one that made this node master.
+        /// Another change of master has happened since this node became master.
         case laterEpoch = 14
         /// The servers' layouts differ. It is sent from protocol version 2 on.
         case incompatible = 15
     }
 
     package let reason: Reason
-    /// What to tell the operator.
+    /// The message for the operator.
     package let words: String
-    /// Of `notMaster`: where the master is, as `host:port`, if known; else empty.
+    /// For `notMaster`, the master's address as `host:port` if it is known. Otherwise empty.
     package let master: String
 
-    /// To nodes that don't know the secret, and to earlier versions.
+    /// The refusal of a plaintext connection, sent to nodes without the cluster secret and to earlier versions.
     package static let plain = LinkRefusal(
         .secretMissing,
-        "nodes talk by TLS here, which takes the cluster's secret; a ddbnode build older than 0543cd3 has no TLS: stop all nodes to upgrade it")
+        "this cluster requires TLS and the cluster secret; a ddbnode build older than 0543cd3 has no TLS: stop all nodes to upgrade it")
 
     package init(_ reason: Reason, _ words: String, master: String = "") {
         self.reason = reason

@@ -1,17 +1,16 @@
 import ClusterModel
 
 extension Frame {
-    /// The largest frame; a larger event comes in several.
+    /// The maximum frame size. A larger event is split over several frames.
     package static let bytesMax = 1 << 20
     static let nodesMax = 1000
     static let membersBytesMax = 256 << 10
-    /// Of a log's writers that are told; a log of more changes of master tells the last ones.
+    /// The maximum number of writers in a `resume` frame. A log with more changes of master sends only the latest.
     package static let writersMax = 4096
-    /// Of events, before they are compressed: that takes some ten milliseconds, during which the node does nothing else.
+    /// The maximum event bytes compressed at once. Compressing this much blocks the node for about ten milliseconds.
     static let packedEventBytesMax = 256 << 10
-    /// Of a snapshot's stream.
     package static let snapshotPieceBytesMax = 256 << 10
-    /// Head of a frame: its length and its kind.
+    /// The size of the frame header: the length and the kind.
     static let headBytes = 5
 
     enum Kind: UInt8 {
@@ -19,12 +18,12 @@ extension Frame {
         case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted, snapshotQueued, snapshotData,
             snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents, profile
 
-        /// What the log comes in.
+        /// Whether frames of this kind carry the log.
         var isLog: Bool { self == .events || self == .moreEvents || isPackedLog }
         var isPackedLog: Bool { self == .packedEvents || self == .packedMoreEvents }
     }
 
-    /// Appends the frame as it goes over the wire.
+    /// Appends the frame in wire format.
     package func encode(into out: inout [UInt8]) {
         if case .events(let events) = self { return Frame.append(.events, events, to: &out) }
         if case .moreEvents(let events) = self { return Frame.append(.moreEvents, events, to: &out) }
@@ -119,7 +118,7 @@ extension Frame {
             w.commitment(commitment)
             return .committed
         case .snapshotWanted(let kind):
-            // Without a field, as a version asks that knows one kind only.
+            // A physical request has no field, for compatibility with versions that know only that kind.
             if kind != .physical { w.number(kind.rawValue) }
             return .snapshotWanted
         case .snapshotQueued(let ahead):
@@ -145,7 +144,7 @@ extension Frame {
         }
     }
 
-    /// Nil when the bytes are no frame of a kind this version knows.
+    /// Returns nil if the bytes are not a valid frame of a kind that this version knows.
     static func decode(kind: UInt8, _ bytes: UnsafeRawBufferPointer) -> Frame? {
         guard let kind = Kind(rawValue: kind) else { return nil }
         if kind == .events { return .events(Array(bytes)) }
@@ -278,16 +277,16 @@ extension ByteReader {
     }
 }
 
-/// Cuts a link's bytes into frames.
+/// Splits a link's byte stream into frames.
 package struct FrameReader: Sendable {
     private var buffer: [UInt8] = []
     private var start = 0
-    /// Bytes of all frames of events so far.
+    /// The total size of all events frames read so far.
     package private(set) var logBytes: UInt64 = 0
 
     package init() {}
 
-    /// Bytes held that make no whole frame yet.
+    /// The number of buffered bytes that do not form a complete frame yet.
     package var pendingBytes: Int { buffer.count - start }
 
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
@@ -301,14 +300,14 @@ package struct FrameReader: Sendable {
         buffer.append(contentsOf: bytes)
     }
 
-    /// The next whole frame; nil until more bytes came. Throws when the peer does not speak this language.
+    /// Returns the next complete frame, or nil if more input is needed. Throws if the peer violates the protocol.
     package mutating func next() throws(LinkRefusal) -> Frame? {
         guard pendingBytes >= Frame.headBytes else { return nil }
         let (count, kind) = buffer.withUnsafeBytes {
             (Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: start, as: UInt32.self))), $0[start + 4])
         }
         guard count >= 1, count <= Frame.bytesMax else {
-            throw LinkRefusal(.badFrame, "a frame of \(count) bytes and kind \(kind) is none this version of ddbnode sends")
+            throw LinkRefusal(.badFrame, "a frame of \(count) bytes and kind \(kind) is not valid in this version of ddbnode")
         }
         guard pendingBytes >= 4 + count else { return nil }
         let fields = (start + 5)..<(start + 4 + count)

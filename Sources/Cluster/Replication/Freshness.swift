@@ -1,18 +1,18 @@
 package import ClusterModel
 
-/// How old a slave's data may be: since when it has all that its master had then.
+/// Bounds the staleness of a slave's data: the time since the latest master position that the slave has fully applied was reported.
 package struct Freshness: Sendable {
     private static let heardMax = 1000
-    /// What the master told it had, and when, oldest first; only what is not applied yet.
+    /// The master's reported positions that are not applied yet, with their arrival times, oldest first.
     private var heard: [(position: Position, atMs: Int)] = []
     private var freshAtMs: Int?
 
     package init() {}
 
-    /// The master had `position` at that time, by the slave's clock of when it heard so.
+    /// The master reported `position`. `nowMs` is the arrival time on the slave's clock.
     package mutating func heard(_ position: Position, nowMs: Int) {
         guard heard.last.map({ $0.atMs < nowMs }) ?? true else { return }
-        // The oldest count first when the database catches up, the newest for how far it then is.
+        // Drop from the middle: the oldest samples are needed first during catch-up, and the newest when it completes.
         if heard.count == Self.heardMax { heard.remove(at: heard.count / 2) }
         heard.append((position, nowMs))
     }
@@ -24,6 +24,6 @@ package struct Freshness: Sendable {
         heard.removeFirst(done.count)
     }
 
-    /// Nil while it never had what its master had.
+    /// Returns nil until the slave has reached a position that its master reported.
     package func stalenessMs(nowMs: Int) -> Int? { freshAtMs.map { nowMs - $0 } }
 }

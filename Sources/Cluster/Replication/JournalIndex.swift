@@ -2,13 +2,13 @@ package import ClusterModel
 
 /// One file of the journal.
 package struct JournalSegment: Equatable, Sendable {
-    /// Counts up from 1; the file is `journal.000001`.
+    /// Counts up from 1, which is the file `journal.000001`.
     package let number: UInt32
-    /// What came before its first transaction.
+    /// The position just before the segment's first transaction.
     package let after: Position
-    /// The last whole transaction in it; `after` while there is none.
+    /// The last complete transaction in the segment, or `after` if there is none.
     package var last: Position
-    /// Up to the end of the last whole transaction.
+    /// The size up to the end of the last complete transaction.
     package var bytes: Int
 
     package init(number: UInt32, after: Position, last: Position, bytes: Int) {
@@ -24,11 +24,11 @@ package struct JournalSegment: Equatable, Sendable {
     }
 }
 
-/// Which file of the journal holds which positions: contiguous, oldest first.
+/// Maps positions to the journal's segments, which are contiguous and ordered oldest first.
 package struct JournalIndex: Equatable, Sendable {
     package private(set) var segments: [JournalSegment]
 
-    /// Nil when the segments don't follow on one another: a file is missing or foreign.
+    /// Returns nil if the segments are not contiguous, which means that a file is missing or belongs to another journal.
     package init?(_ segments: [JournalSegment]) {
         for (a, b) in zip(segments, segments.dropFirst()) {
             guard a.number + 1 == b.number, a.last == b.after else { return nil }
@@ -39,13 +39,13 @@ package struct JournalIndex: Equatable, Sendable {
     package static let empty = JournalIndex(segments: [])
     private init(segments: [JournalSegment]) { self.segments = segments }
 
-    /// The last position in it; nil while there is no file.
+    /// The last position in the journal, or nil if it has no segments.
     package var last: Position? { segments.last?.last }
-    /// What it reaches back to.
+    /// The position after which the journal starts.
     package var first: Position? { segments.first?.after }
     package var totalBytes: Int { segments.reduce(0) { $0 + $1.bytes } }
 
-    /// Where a reader that has everything up to `position` goes on; nil when the journal does not reach back so far, or not so far forward.
+    /// Returns the segment in which a reader that has everything up to `position` continues, or nil if `position` is outside the journal.
     package func segment(after position: Position) -> JournalSegment? {
         guard let last, let first, first <= position, position <= last else { return nil }
         return segments.last { $0.after <= position }
@@ -53,22 +53,21 @@ package struct JournalIndex: Equatable, Sendable {
 
     package func segment(number: UInt32) -> JournalSegment? { segments.first { $0.number == number } }
 
-    /// A new file was begun.
+    /// A new segment was created.
     package mutating func began(_ segment: JournalSegment) {
-        precondition(segments.last.map { $0.number + 1 == segment.number && $0.last == segment.after } ?? true, "segments follow on one another")
+        precondition(segments.last.map { $0.number + 1 == segment.number && $0.last == segment.after } ?? true, "segments are contiguous")
         segments.append(segment)
     }
 
-    /// The newest file holds whole transactions up to `last`.
+    /// The newest segment now contains complete transactions up to `last`.
     package mutating func grew(to last: Position, bytes: Int) {
         segments[segments.count - 1].last = last
         segments[segments.count - 1].bytes = bytes
     }
 
-    /// The newest file is gone.
     package mutating func removeNewest() { segments.removeLast() }
 
-    /// The files that hold nothing past `position`, removed from the index; the newest always stays.
+    /// Removes and returns the segments that contain nothing after `position`. The newest segment is never removed.
     package mutating func purge(upTo position: Position) -> [JournalSegment] {
         let keep = segments.dropLast().firstIndex { position < $0.last } ?? max(0, segments.count - 1)
         let purged = Array(segments[..<keep])
@@ -76,6 +75,6 @@ package struct JournalIndex: Equatable, Sendable {
         return purged
     }
 
-    /// Whether `purge` would find anything.
+    /// Whether `purge` would remove anything.
     package func canPurge(upTo position: Position) -> Bool { segments.count > 1 && segments[0].last <= position }
 }

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// Messages to a slave that a later one of the same kind replaces. While its link takes nothing, only the newest of each kind is kept.
+/// Control frames for a slave that a later frame of the same kind supersedes. While the link is blocked, only the newest of each is kept.
 package struct LinkNews: Sendable {
     package var members: String?
     package var committed: Commitment?
@@ -8,7 +8,7 @@ package struct LinkNews: Sendable {
 
     package init() {}
 
-    /// All that waits; nothing does any more.
+    /// Removes and returns all pending frames.
     package mutating func take() -> [Frame] {
         defer { self = LinkNews() }
         return [members.map { .members($0) }, committed.map { .committed($0) }, heartbeat.map { .heartbeat($0) }].compactMap { $0 }

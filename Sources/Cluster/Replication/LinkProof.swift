@@ -1,15 +1,15 @@
 import ClusterModel
 
-/// What a node brings to a link: which cluster, and how to prove that it holds the cluster's secret.
+/// A node's credentials on a link: its cluster name, and the means to prove that it has the cluster secret.
 package struct LinkIdentity: Sendable {
     package let cluster: String
-    /// Of this node's folder.
+    /// The UUID of this node's data directory.
     package let uuid: String
-    /// HMAC-SHA256 under the secret; nil where no secret is set.
+    /// Computes HMAC-SHA256 keyed with the secret. Nil if no secret is set.
     package let prove: (@Sendable ([UInt8]) -> [UInt8])?
     /// Compares two proofs in constant time.
     package let equal: @Sendable ([UInt8], [UInt8]) -> Bool
-    /// What it proves for: a proof made for one kind of connection is of no use on another.
+    /// Provides domain separation: a proof made for one kind of connection is invalid on another.
     private var purpose = "link"
 
     package init(
@@ -21,14 +21,14 @@ package struct LinkIdentity: Sendable {
         self.equal = equal
     }
 
-    /// The same node's, on a connection between peers.
+    /// The same identity, for use on a peer RPC connection.
     package var ofPeer: LinkIdentity {
         var identity = self
         identity.purpose = "peer"
         return identity
     }
 
-    /// What the answering side says first. `random`: 32 random bytes, used for this connection alone.
+    /// Returns the accepting side's first frame. `random` must be 32 random bytes that are used only for this connection.
     func challenge(_ own: NodeID, _ epoch: Epoch, random: [UInt8]) -> Frame.Challenge {
         Frame.Challenge(
             cluster: cluster, master: own, epoch: epoch, secured: prove != nil, nonce: Frame.Challenge.nonce(random, uuid: uuid))
@@ -37,12 +37,12 @@ package struct LinkIdentity: Sendable {
     /// Whether the challenge comes from a build before 0543cd3, which did not yet state the uuid of its data directory.
     func isOfEarlyRelease(_ challenge: Frame.Challenge) -> Bool { challenge.uuid == nil && !uuid.isEmpty }
 
-    /// The slave's proof covers all it claims and both nonces, so that none of it can be altered or replayed.
+    /// The slave's proof covers all of its claims and both nonces, so that nothing can be altered or replayed.
     func slaveProof(_ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [UInt8] {
         prove?(transcript("slave", challenge, hello, id: hello.id)) ?? []
     }
 
-    /// The master's proof covers the id it gives, too.
+    /// The master's proof also covers the ID that it assigns.
     func masterProof(_ challenge: Frame.Challenge, _ hello: Frame.Hello, id: NodeID) -> [UInt8] {
         prove?(transcript("master", challenge, hello, id: id.rawValue)) ?? []
     }

@@ -1,25 +1,25 @@
 package import ClusterModel
 
-/// The master's side of a link to one slave: proves, admits, then ships.
+/// The master's state machine for the link to one slave: it authenticates the slave, admits it, then ships the log.
 ///
 /// From protocol version 2 on, both ends exchange their profiles between the hello and the admission.
 ///
 ///     challenged ──hello──► admitting ──admitted()──► welcomed ──resume──► shipping
-///                                                              └─ack──► welcomed: it takes a snapshot elsewhere, and only tells how far it is
+///                                                              └─ack──► welcomed: the slave is fetching a snapshot and only sends acks
 package struct MasterLink: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// Find or make the id of this node, then call `admitted` or `refused`.
+        /// Look up or assign the node's ID, then call `admitted` or `refuse`.
         case admit(Frame.Hello)
-        /// Find the last transaction that both logs have, of each of whose writers this is the last; then call `resumed`.
+        /// Find the last transaction common to both logs, given the last GTID of each writer of the slave's log, and resume from there.
         case resume([GTID])
-        /// A client of the slave's reads: confirm that this node leads, then answer.
+        /// A client is reading on the slave: confirm that this node is still the leader, then respond.
         case readIndex(UInt64)
-        /// The slave said how far it is.
+        /// The slave reported its progress.
         case progressed(Frame.Ack)
-        /// Close when everything is sent.
+        /// Close the link after flushing pending output.
         case close(LinkRefusal)
-        /// The peer refused, and closes.
+        /// The peer refused the link and is closing it.
         case peerRefused(LinkRefusal)
     }
 
@@ -38,12 +38,12 @@ package struct MasterLink: Sendable {
     private var state = State.challenged
     private var lastHeardMs: Int
     private var profile: NodeProfile
-    /// The newest protocol version that the slave speaks; it is known from its hello on.
+    /// The newest protocol version that the slave supports, known once its hello has arrived.
     package private(set) var slaveVersion = ProtocolVersion.initial
     /// Nil for a slave that speaks version 1.
     package private(set) var slaveProfile: NodeProfile?
 
-    /// `nonce`: 32 random bytes, used for this link alone.
+    /// `nonce` must be 32 random bytes that are used only for this link.
     package init(
         _ identity: LinkIdentity, master: NodeID, epoch: Epoch, nonce: [UInt8], timeoutMs: Int, nowMs: Int, profile: NodeProfile = NodeProfile()
     ) {
@@ -54,7 +54,7 @@ package struct MasterLink: Sendable {
         lastHeardMs = nowMs
     }
 
-    /// The first thing the master says.
+    /// The actions that start the handshake.
     package var opening: [Action] { [.send(.challenge(challenge))] }
 
     package mutating func received(_ frame: Frame, nowMs: Int) -> [Action] {
@@ -83,7 +83,7 @@ package struct MasterLink: Sendable {
             (_, .ask),
             (_, .response), (_, .requestFailed), (_, .snapshotWanted), (_, .snapshotQueued),
             (_, .snapshotData), (_, .snapshotDone):
-            return refuse(LinkRefusal(.badFrame, "a frame came that does not belong here"))
+            return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
@@ -95,12 +95,12 @@ package struct MasterLink: Sendable {
         guard hello.proof.isEmpty == (identity.prove == nil) else {
             let words =
                 hello.proof.isEmpty
-                ? "this cluster has a secret and the joining node has none; name the file with it there as cluster.secretFile"
-                : "the joining node has a cluster secret and this one has none; name the same secret on both as cluster.secretFile"
+                ? "this cluster has a secret and the joining node has none; set cluster.secretFile on the joining node"
+                : "the joining node has a cluster secret and this one has none; set cluster.secretFile to the same secret on both"
             return refuse(LinkRefusal(.secretMissing, words))
         }
         guard identity.equal(identity.slaveProof(challenge, hello), hello.proof) else {
-            return refuse(LinkRefusal(.badProof, "the joining node's cluster secret is not this cluster's"))
+            return refuse(LinkRefusal(.badProof, "the joining node's cluster secret does not match this cluster's"))
         }
         guard hello.versions.oldest <= .newest else {
             let words = "the joining node needs protocol version \(hello.versions.oldest.number) or later, and the master speaks up to "
@@ -115,14 +115,14 @@ package struct MasterLink: Sendable {
         return [.send(.profile(profile))]
     }
 
-    /// The master's profile is this one now. An admitted slave that understands profiles is told if it has changed.
+    /// Updates the master's profile. If it changed, sends it to an admitted slave that supports profiles.
     package mutating func profileChanged(to new: NodeProfile) -> [Action] {
         guard new != profile, state == .welcomed || state == .shipping, let slaveProfile else { return [] }
         profile = new
         return new.refusal(of: slaveProfile).map { refuse($0) } ?? [.send(.profile(new))]
     }
 
-    /// The slave has an id, durably.
+    /// The slave's ID has been stored durably.
     package mutating func admitted(_ id: NodeID) -> [Action] {
         guard case .admitting(let hello) = state else { return [] }
         state = .welcomed
@@ -134,11 +134,11 @@ package struct MasterLink: Sendable {
         return [.send(.refused(refusal)), .close(refusal)]
     }
 
-    /// Called from time to time: a silent peer is given up.
+    /// Call this periodically. Closes the link if the slave has been silent for longer than the timeout.
     package mutating func ticked(nowMs: Int) -> [Action] {
         guard state != .closed, nowMs - lastHeardMs > timeoutMs else { return [] }
         state = .closed
-        return [.close(LinkRefusal(.silent, "nothing was heard for \(nowMs - lastHeardMs) ms"))]
+        return [.close(LinkRefusal(.silent, "nothing was received for \(nowMs - lastHeardMs) ms"))]
     }
 
     package func lastSeenMs(nowMs: Int) -> Int { nowMs - lastHeardMs }

@@ -22,7 +22,7 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
 extension Frame.Hello {
     private static let randomBytes = 32
 
-    /// The random bytes, followed by this release's versions. Version 1 takes the whole for a nonce, and the proof covers it.
+    /// The random bytes, followed by this release's versions. Version 1 treats all of it as the nonce, so the proof covers the versions.
     package static func nonce(_ random: [UInt8]) -> [UInt8] { random + [ProtocolVersion.newest.number, ProtocolVersion.oldest.number] }
 
     /// The protocol versions that the sender speaks.
@@ -41,11 +41,11 @@ package struct NodeProfile: Equatable, Sendable {
 
     /// The newest version that the sender speaks.
     package var version: ProtocolVersion = .newest
-    /// A master's only: the newest version that every member is known to speak.
+    /// The newest version that every member is known to speak. Only a master sets it.
     package var clusterVersion: ProtocolVersion?
     /// The server settings that must be equal on all nodes, by name. It is empty until the sender's database has been up.
     package var layout: [String: String] = [:]
-    /// Sentences for `health`; nil if nothing is wrong. A slave reports its own problems, a master those of the whole cluster.
+    /// Problem descriptions for `health`, or nil if there are none. A slave reports its own problems, a master those of the whole cluster.
     package var problem: String?
 
     package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
@@ -72,7 +72,7 @@ package struct NodeProfile: Equatable, Sendable {
         return fixed.filter { $0[1] != nil } + layout.sorted { $0.key < $1.key }.map { [Self.layoutPrefix + $0.key, $0.value] }
     }
 
-    /// Why a master with this profile must refuse that slave; nil if their layouts agree as far as both are known.
+    /// Returns the reason that a master with this profile must refuse the slave, or nil if the settings known in both layouts agree.
     func refusal(of slave: NodeProfile) -> LinkRefusal? {
         let differences = layout.sorted { $0.key < $1.key }.compactMap { name, value in
             slave.layout[name].flatMap { $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master" }
@@ -84,7 +84,7 @@ package struct NodeProfile: Equatable, Sendable {
 }
 
 extension LinkRefusal {
-    /// For a node of a build before 0543cd3, such as 92cd3bd. Such a build knows this reason code, so it logs the message too.
+    /// The refusal for a build before 0543cd3, such as 92cd3bd. Such a build knows this reason code, so it logs the message too.
     static let earlyRelease: LinkRefusal = LinkRefusal(
         .badFrame,
         "one of these two nodes runs a ddbnode build older than 0543cd3, which cannot be in a cluster with later releases: "

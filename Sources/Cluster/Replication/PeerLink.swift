@@ -1,17 +1,17 @@
 package import ClusterModel
 
-/// The answering side of a connection between peers, behind the line `.peer 1`: proves, then answers one request after another.
+/// The server side of a peer RPC connection, which starts with the line `.peer 1`. Authenticates, then serves one request at a time.
 ///
 ///     challenged ──hello──► ready ──ask──► answering ──answered()──► ready …
 ///                             └─snapshotWanted──► giving ──given()──► ready
 package struct PeerAnswerer: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// Do it, then call `answered`.
+        /// Execute the request, then call `answered`.
         case answer([String?])
-        /// Send a copy of the database, then call `given`, or `refuse`.
+        /// Send a snapshot of the database, then call `given` or `refuse`.
         case giveSnapshot(SnapshotKind)
-        /// Close when everything is sent.
+        /// Close the connection after flushing pending output.
         case close(LinkRefusal)
     }
 
@@ -27,12 +27,12 @@ package struct PeerAnswerer: Sendable {
     private let challenge: Frame.Challenge
     private let own: NodeID
     private var state = State.challenged
-    /// Who asks, once it has proved that.
+    /// The client's identity, once it is authenticated.
     package private(set) var peer: Frame.Hello?
     private var lastHeardMs: Int
     private let idleMsMax: Int
 
-    /// `nonce`: 32 random bytes, used for this connection alone. A peer that asks nothing for `idleMsMax` is given up.
+    /// `nonce` must be 32 random bytes that are used only for this connection. A client that is idle for `idleMsMax` is disconnected.
     package init(_ identity: LinkIdentity, own: NodeID, epoch: Epoch, nonce: [UInt8], idleMsMax: Int, nowMs: Int) {
         self.identity = identity.ofPeer
         self.own = own
@@ -50,7 +50,7 @@ package struct PeerAnswerer: Sendable {
         case (.challenged, .hello(let hello)):
             guard hello.cluster == identity.cluster, hello.proof.isEmpty == (identity.prove == nil),
                 identity.equal(identity.slaveProof(challenge, hello), hello.proof)
-            else { return refuse(LinkRefusal(.badProof, "the asking node is of another cluster, or does not hold this cluster's secret")) }
+            else { return refuse(LinkRefusal(.badProof, "the client node belongs to another cluster or lacks this cluster's secret")) }
             state = .ready
             peer = hello
             return [.send(.welcome(Frame.Welcome(id: own, proof: identity.masterProof(challenge, hello, id: own))))]
@@ -69,11 +69,11 @@ package struct PeerAnswerer: Sendable {
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
             (_, .ask),
             (_, .response), (_, .requestFailed):
-            return refuse(LinkRefusal(.badFrame, "a frame came that does not belong here"))
+            return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
-    /// The answer to what was asked.
+    /// Sends the response to the current request.
     package mutating func answered(_ frame: Frame, nowMs: Int) -> [Action] {
         guard state == .answering else { return [] }
         lastHeardMs = nowMs
@@ -81,7 +81,7 @@ package struct PeerAnswerer: Sendable {
         return [.send(frame)]
     }
 
-    /// All of the copy was sent.
+    /// The whole snapshot was sent.
     package mutating func given(_ done: Frame.SnapshotDone, nowMs: Int) -> [Action] {
         guard state == .giving else { return [] }
         lastHeardMs = nowMs
@@ -94,34 +94,34 @@ package struct PeerAnswerer: Sendable {
         return [.send(.refused(refusal)), .close(refusal)]
     }
 
-    /// Called from time to time.
+    /// Call this periodically to enforce the idle timeout.
     package mutating func ticked(nowMs: Int) -> [Action] {
         guard state == .challenged || state == .ready, nowMs - lastHeardMs > idleMsMax else { return [] }
-        return refuse(LinkRefusal(.silent, "nothing was asked for \(nowMs - lastHeardMs) ms"))
+        return refuse(LinkRefusal(.silent, "no request was received for \(nowMs - lastHeardMs) ms"))
     }
 }
 
-/// The asking side.
+/// The client side of a peer RPC connection.
 ///
 ///     connected ──challenge──► greeted ──welcome──► ready ──ask()──► asking ──response──► ready …
 ///                                                     └─wantSnapshot()──► taking ──snapshotDone──► ready
 package struct PeerAsker: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// The other side is whom it should be: `ask` may be called.
+        /// The server is authenticated as the expected node, so `ask` may be called.
         case ready
-        /// The answer to the last `ask`: `response` or `requestFailed`.
+        /// The result of the last `ask`: a `response` or `requestFailed` frame.
         case answered(Frame)
         case snapshot(SnapshotStep)
         case close(LinkRefusal)
     }
 
-    /// What comes of a snapshot that was asked for.
+    /// The progress of a requested snapshot.
     package enum SnapshotStep: Equatable, Sendable {
-        /// So many others get theirs before; also told as a sign of life.
+        /// This many requests are queued ahead. Also sent as a keepalive.
         case queued(ahead: Int)
         case piece([UInt8])
-        /// All of the stream is here, by its length.
+        /// The stream is complete, and has the expected length.
         case done(Frame.SnapshotDone)
     }
 
@@ -130,7 +130,7 @@ package struct PeerAsker: Sendable {
         case greeted(Frame.Challenge, Frame.Hello)
         case ready
         case asking
-        /// So many bytes of a snapshot came.
+        /// `bytes` is the amount of the snapshot received so far.
         case taking(bytes: UInt64)
         case closed
     }
@@ -141,8 +141,8 @@ package struct PeerAsker: Sendable {
     private var hello: Frame.Hello
     private var state = State.connected
 
-    /// `wanted`: who should answer there, and of which folder, if that is known. `hello`: who asks; its nonce: 32 random bytes, used for this connection
-    /// alone.
+    /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the client; its nonce
+    /// must be 32 random bytes that are used only for this connection.
     package init(_ identity: LinkIdentity, wanted: NodeID, uuid: String? = nil, hello: Frame.Hello) {
         wantedUUID = uuid
         self.identity = identity.ofPeer
@@ -158,24 +158,24 @@ package struct PeerAsker: Sendable {
             return [.close(refusal)]
         case (.connected, .challenge(let challenge)):
             guard challenge.cluster == identity.cluster, challenge.secured == (identity.prove != nil) else {
-                return refuse(LinkRefusal(.otherCluster, "the node there is of another cluster, or only one of the two has a cluster secret"))
+                return refuse(LinkRefusal(.otherCluster, "the peer belongs to another cluster, or only one of the two nodes has a cluster secret"))
             }
             if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
             guard challenge.master == wanted else {
-                return refuse(LinkRefusal(.idTaken, "node \(challenge.master) answers there, not node \(wanted)"))
+                return refuse(LinkRefusal(.idTaken, "expected node \(wanted) at that address, but found node \(challenge.master)"))
             }
-            // An answer of another folder under its id is no answer of that node's: no vote, no copy, no sum.
+            // A different data directory under the expected ID is not that node, so accept no vote, snapshot or checksum from it.
             hello.proof = identity.slaveProof(challenge, hello)
             if let wantedUUID, let uuid = challenge.uuid, uuid != wantedUUID {
-                // With the proof: that node may be about to found a cluster beside this one.
-                let refusal = LinkRefusal(.idTaken, "another data folder answers there as node \(wanted): its uuid is \(uuid), not \(wantedUUID)")
+                // Send the hello with its proof anyway, because that node may be about to bootstrap a second cluster.
+                let refusal = LinkRefusal(.idTaken, "another data directory claims to be node \(wanted): its uuid is \(uuid), not \(wantedUUID)")
                 return [.send(.hello(hello))] + refuse(refusal)
             }
             state = .greeted(challenge, hello)
             return [.send(.hello(hello))]
         case (.greeted(let challenge, let hello), .welcome(let welcome)):
             guard welcome.id == wanted, identity.equal(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
-                return refuse(LinkRefusal(.badProof, "the node there does not hold this cluster's secret"))
+                return refuse(LinkRefusal(.badProof, "the peer does not hold this cluster's secret"))
             }
             state = .ready
             return [.ready]
@@ -187,7 +187,7 @@ package struct PeerAsker: Sendable {
             state = .taking(bytes: bytes + UInt64(piece.count))
             return [.snapshot(.piece(piece))]
         case (.taking(let bytes), .snapshotDone(let done)):
-            guard done.bytes == bytes else { return refuse(LinkRefusal(.badStream, "\(bytes) bytes of the snapshot came, not \(done.bytes)")) }
+            guard done.bytes == bytes else { return refuse(LinkRefusal(.badStream, "received \(bytes) snapshot bytes, expected \(done.bytes)")) }
             state = .ready
             return [.snapshot(.done(done))]
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
@@ -196,11 +196,11 @@ package struct PeerAsker: Sendable {
             (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
             (_, .ask),
             (_, .response), (_, .requestFailed):
-            return refuse(LinkRefusal(.badFrame, "a frame came that does not belong here"))
+            return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
-    /// Asks, once the answer to what was asked before is here.
+    /// Sends a request. The previous request must have received its response.
     package mutating func ask(_ fields: [String?]) -> [Action] {
         precondition(state != .asking, "one request at a time")
         guard state == .ready else { return [] }
@@ -208,7 +208,7 @@ package struct PeerAsker: Sendable {
         return [.send(.ask(fields))]
     }
 
-    /// Asks for a copy of the database there.
+    /// Requests a snapshot of the peer's database.
     package mutating func wantSnapshot(_ kind: SnapshotKind) -> [Action] {
         guard state == .ready else { return [] }
         state = .taking(bytes: 0)

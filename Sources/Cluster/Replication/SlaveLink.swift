@@ -1,31 +1,31 @@
 package import BinlogFormat
 package import ClusterModel
 
-/// The slave's side of its link to the master: proves, joins, then takes events for the journal and tells how far it is.
+/// The slave's state machine for its link to the master: it authenticates, joins, then receives events and reports its progress.
 ///
 ///     connected ──challenge──► greeted ──welcome──► joined ──resume──► resuming ──resumeAt──► cutting ──matched()──► receiving
 ///                                                        └─watch()──► watching
 package struct SlaveLink: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// The master let it in: keep this id, then call `resume`.
+        /// The master admitted this node: store the ID, then call `resume`.
         case joined(id: NodeID, master: NodeID, epoch: Epoch)
-        /// The two logs have this in common: cut the journal there, then call `matched`.
+        /// The two logs agree up to this position: truncate the journal there, then call `matched`.
         case resumeAt(Position)
-        /// Who belongs to the cluster, to be kept.
+        /// Store this member list.
         case members(String)
         /// The events that follow are in this format.
         case format(FormatDescription)
-        /// Write these bytes to the journal, behind the ones before. `through` is the last transaction that is whole with them, and `wholeBytes` how many
-        /// of the bytes come up to its end. All of them are of one writer.
+        /// Append these bytes to the journal. `through` is the last transaction that they complete, and `wholeBytes` is the number of bytes
+        /// up to its end. All completed transactions are from one writer.
         case append([UInt8], through: GTID?, wholeBytes: Int)
-        /// The transaction under way broke off in the master's binlog: forget what was written of it.
+        /// The current transaction is incomplete in the master's binlog: discard the part already written.
         case dropOpenGroup
         case heard(Frame.Heartbeat)
         case readAnswer(UInt64, Position, refusal: String)
-        /// So much may be applied.
+        /// The journal may be applied up to this commit position.
         case committed(Commitment)
-        /// The master can't send what comes next; why, in its words.
+        /// The master cannot send the next transactions. The value is the master's error message.
         case gone(String)
         case close(LinkRefusal)
     }
@@ -37,7 +37,7 @@ package struct SlaveLink: Sendable {
         case resuming
         case cutting
         case receiving
-        /// It takes a snapshot over another connection: here it only hears and tells how far everybody is.
+        /// The slave is fetching a snapshot over another connection. This link carries only heartbeats and acks.
         case watching
         case closed
     }
@@ -53,8 +53,8 @@ package struct SlaveLink: Sendable {
     /// Nil for a master that speaks protocol version 1.
     package private(set) var masterProfile: NodeProfile?
 
-    /// `hello` says who the slave is; its proof is made here. Its nonce: 32 random bytes, used for this link alone. `members`: the folders' uuids, as far
-    /// as the slave knows its cluster.
+    /// `hello` identifies the slave; its proof is computed here, and its nonce must be 32 random bytes that are used only for this link.
+    /// `members` has the data directory UUIDs of the members that the slave knows.
     package init(
         _ identity: LinkIdentity, hello: Frame.Hello, members: [NodeID: String] = [:], checksum: @escaping Checksum, timeoutMs: Int, nowMs: Int,
         profile: NodeProfile = NodeProfile()
@@ -94,7 +94,7 @@ package struct SlaveLink: Sendable {
             events.begin(after: position)
             return [.resumeAt(position)]
         case (.receiving, .members(let text)): return [.members(text)]
-        // What is committed means nothing before the logs are known to be one.
+        // The commit position is meaningless until the logs have been matched.
         case (.joined, .heartbeat(let heartbeat)), (.resuming, .heartbeat(let heartbeat)), (.watching, .heartbeat(let heartbeat)):
             return [.heard(heartbeat)]
         case (.receiving, .heartbeat(let heartbeat)): return [.committed(heartbeat.committed), .heard(heartbeat)]
@@ -105,7 +105,7 @@ package struct SlaveLink: Sendable {
             (_, .ask),
             (_, .response), (_, .requestFailed), (_, .snapshotWanted), (_, .snapshotQueued),
             (_, .snapshotData), (_, .snapshotDone):
-            return refuse(LinkRefusal(.badFrame, "a frame came that does not belong here"))
+            return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
         }
     }
 
@@ -118,28 +118,28 @@ package struct SlaveLink: Sendable {
         guard challenge.secured == (identity.prove != nil) else {
             let words =
                 challenge.secured
-                ? "the master's cluster has a secret and this node has none; name the file with it as cluster.secretFile"
-                : "this node has a cluster secret and the master has none; name the same secret on both as cluster.secretFile"
+                ? "the master's cluster has a secret and this node has none; set cluster.secretFile on this node"
+                : "this node has a cluster secret and the master has none; set cluster.secretFile to the same secret on both"
             return refuse(LinkRefusal(.secretMissing, words))
         }
         if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
-        if let words = strangeness(of: challenge) { return refuse(LinkRefusal(.idTaken, words)) }
+        if let words = identityMismatch(of: challenge) { return refuse(LinkRefusal(.idTaken, words)) }
         hello.proof = identity.slaveProof(challenge, hello)
         state = .greeted(challenge, hello)
         return [.send(.hello(hello))]
     }
 
-    /// Why the node at the other end is not the one of this cluster that it says it is; nil where it may be.
-    private func strangeness(of challenge: Frame.Challenge) -> String? {
+    /// Returns a message if the peer's ID and UUID contradict the member list, or nil if they do not.
+    private func identityMismatch(of challenge: Frame.Challenge) -> String? {
         guard let uuid = challenge.uuid else { return nil }
         if let known = members[challenge.master], known != uuid {
             return """
-                another data folder answers there as node \(challenge.master) than the cluster's: its uuid is \(uuid), not \(known). \
-                A new cluster was begun there, or another node given that id; this node stays with its own cluster
+                another data directory claims to be node \(challenge.master): its uuid is \(uuid), not \(known). \
+                A new cluster was bootstrapped at that address, or another node was given that id; this node stays with its own cluster
                 """
         }
         if let other = members.first(where: { $0.value == uuid && $0.key != challenge.master })?.key {
-            return "the node there says that it is node \(challenge.master), and by the list of members its data folder is node \(other)'s"
+            return "the peer claims to be node \(challenge.master), but the member list assigns its data directory to node \(other)"
         }
         return nil
     }
@@ -161,36 +161,36 @@ package struct SlaveLink: Sendable {
         return [.joined(id: welcome.id, master: challenge.master, epoch: challenge.epoch)]
     }
 
-    /// Asks for what comes next. `ends`: of each writer of the journal the last transaction, oldest first.
+    /// Requests the next transactions. `ends` is the last transaction of each writer in the journal, oldest first.
     package mutating func resume(_ ends: [GTID]) -> [Action] {
         guard state == .joined else { return [] }
         state = .resuming
         return [.send(.resume(Array(ends.suffix(Frame.writersMax))))]
     }
 
-    /// The journal ends where the two logs part: what comes may be taken. No frame may be handed in between `resumeAt` and this.
+    /// The journal now ends at the common position, so events may be accepted. Pass in no frame between `resumeAt` and this call.
     package mutating func matched() {
         if state == .cutting { state = .receiving }
     }
 
     package var isCutting: Bool { state == .cutting }
 
-    /// Takes no events: it only hears and tells how far everybody is.
+    /// Uses the link only for heartbeats and acks, without requesting events.
     package mutating func watch() {
         if state == .joined { state = .watching }
     }
 
-    /// This node's profile is this one now. A master that understands profiles is told if it has changed.
+    /// Updates this node's profile. If it changed, sends it to a master that supports profiles.
     package mutating func profileChanged(to new: NodeProfile) -> [Action] {
         guard new != profile, masterProfile != nil, state != .closed else { return [] }
         profile = new
         return [.send(.profile(new))]
     }
 
-    /// Asks up to where a read must see.
+    /// Requests the read index: the position that a read must observe.
     package func ask(_ number: UInt64) -> [Action] { isReceiving ? [.send(.readIndex(number))] : [] }
 
-    /// Tells how far this node is, if anybody listens.
+    /// Sends an ack with this node's progress, if the link's state allows it.
     package func progressed(_ ack: Frame.Ack) -> [Action] {
         switch state {
         case .receiving, .watching: [.send(.ack(ack))]
@@ -209,13 +209,13 @@ package struct SlaveLink: Sendable {
         return [.send(.refused(refusal)), .close(refusal)]
     }
 
-    /// The master is not silent, whatever it is that it says.
+    /// Resets the timeout. Any data from the master shows that it is alive.
     package mutating func heardSomething(nowMs: Int) { lastHeardMs = nowMs }
 
-    /// Called from time to time: a silent master is given up.
+    /// Call this periodically. Closes the link if the master has been silent for longer than the timeout.
     package mutating func ticked(nowMs: Int) -> [Action] {
         guard state != .closed, nowMs - lastHeardMs > timeoutMs else { return [] }
         state = .closed
-        return [.close(LinkRefusal(.silent, "nothing was heard for \(nowMs - lastHeardMs) ms"))]
+        return [.close(LinkRefusal(.silent, "nothing was received for \(nowMs - lastHeardMs) ms"))]
     }
 }

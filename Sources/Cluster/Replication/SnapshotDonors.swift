@@ -1,21 +1,21 @@
 package import ClusterModel
 
-/// Whom a node asks for a snapshot, one after another.
+/// Selects the nodes from which to request a snapshot, in order of preference.
 package enum SnapshotDonors {
-    /// A slave further behind has little to give that the master's binlog has not.
+    /// A slave that lags by more transactions than this offers little advantage over the master's binlog.
     package static let behindMax: UInt64 = 10_000
 
-    /// Slaves, the most advanced first; then the master, which has clients' writes to see to.
+    /// Returns the slaves, most advanced first, and then the master, which is busy with client writes.
     ///
     /// - Parameters:
-    ///   - nodes: as the master told them.
-    ///   - floor: what the asking node holds and may have acknowledged: a copy of less would take that away.
-    ///   - sparesMaster: false: the master alone is asked.
+    ///   - nodes: The nodes as reported by the master.
+    ///   - floor: The position that the requesting node has and may have acknowledged. An older snapshot would lose those entries.
+    ///   - sparesMaster: If false, only the master is returned.
     package static func inOrder(_ nodes: [NodeStatus], own: NodeID, floor: Position, sparesMaster: Bool) -> [NodeStatus] {
         guard let master = nodes.first(where: { $0.role == .master && $0.id != own }) else { return [] }
         let least = max(floor.sequence, master.applied.sequence - min(master.applied.sequence, behindMax))
         let slaves = nodes.filter {
-            // Under writes a slave that is well is mostly a little behind.
+            // Under write load, a healthy slave is usually slightly behind.
             $0.role == .slave && $0.id != own && ["streaming", "catching-up"].contains($0.state) && $0.applied > .start
                 && $0.applied.sequence >= least
         }

@@ -1,24 +1,24 @@
-/// Who is given a snapshot, and who waits: one at a time, in the order in which they came.
+/// A FIFO queue of the nodes that have requested a snapshot. One is served at a time.
 package struct SnapshotQueue<Joiner: Equatable & Sendable>: Sendable {
     private var joiners: [Joiner] = []
 
     package init() {}
 
-    /// Whose turn it is.
+    /// The joiner that is being served.
     package var current: Joiner? { joiners.first }
 
-    /// Those who wait, the next one first.
+    /// The waiting joiners, the next one first.
     package var waiting: ArraySlice<Joiner> { joiners.dropFirst() }
 
-    /// How many get theirs before; nil for who is not here. 0: it is its turn.
+    /// Returns the number of joiners ahead of this one (0 if it is being served), or nil if it is not queued.
     package func ahead(of joiner: Joiner) -> Int? { joiners.firstIndex(of: joiner) }
 
     package mutating func joined(_ joiner: Joiner) {
-        precondition(!joiners.contains(joiner), "nobody queues twice")
+        precondition(!joiners.contains(joiner), "a joiner is queued only once")
         joiners.append(joiner)
     }
 
-    /// Whether it was here.
+    /// Removes the joiner. Returns whether it was queued.
     @discardableResult package mutating func left(_ joiner: Joiner) -> Bool {
         guard let index = joiners.firstIndex(of: joiner) else { return false }
         joiners.remove(at: index)

@@ -1,24 +1,24 @@
 package import ClusterModel
 
-/// Decides whether a slave replays its master's binlog or takes a copy of its database.
+/// Decides whether a slave replays its master's binlog or fetches a snapshot.
 package struct SnapshotRule: Sendable {
     package enum Need: Equatable, Sendable {
-        /// Nothing but the binlog.
+        /// Replaying the binlog is sufficient.
         case replay
-        /// A copy; why, as a part of a sentence.
+        /// A snapshot is needed. The value is the reason, as a sentence fragment.
         case snapshot(String)
-        /// A copy would throw away what only this slave has; why, as a part of a sentence.
+        /// An operator must decide, because a snapshot would discard transactions that only this slave has. The value is the reason.
         case byHand(String)
     }
 
-    /// What is known when the master has told how far it is.
+    /// The inputs to the decision, available once the master has reported its position.
     package struct Facts: Sendable {
         /// The last transaction in the slave's journal.
         package var written: Position
-        /// The last that its database has executed.
+        /// The last transaction that the slave's database has executed.
         package var applied: Position
         package var master: Position
-        /// Why the master can't send what comes next; nil while it can.
+        /// The reason that the master cannot send the next transactions, or nil if it can.
         package var gone: String?
 
         package init(written: Position, applied: Position, master: Position, gone: String?) {
@@ -29,16 +29,17 @@ package struct SnapshotRule: Sendable {
         }
     }
 
-    /// An empty slave replays up to so many transactions.
+    /// The maximum number of transactions that an empty slave replays.
     private let replaysMax: Int
 
     package init(replaysMax: Int) { self.replaysMax = replaysMax }
 
     package func need(_ facts: Facts) -> Need {
         if let gone = facts.gone {
-            // The master's database knows the position's server, and that it never wrote it. MariaDB has one number (1236) for all of these, so its words decide.
+            // The master knows the GTID's server but never logged that GTID. MariaDB uses error 1236 for all these cases, so match the
+            // text.
             guard !gone.contains("which is not in the master's binlog") else { return .byHand(gone) }
-            // Nobody but an operator may decide that these transactions are to go.
+            // Only an operator may decide to discard these transactions.
             guard max(facts.applied, facts.written) < facts.master else {
                 return .byHand("this slave is at \(max(facts.applied, facts.written)) and its master only at \(facts.master)")
             }
