@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// The statements by which a node reads its part of a comparison; the same on each, so that only a few bytes travel.
+/// The statements that a node runs to checksum a table. Every node runs the same ones locally, so only a few bytes cross the network.
 package struct ChecksumSQL: Sendable {
     private let name: TableName
     private let shape: TableShape
@@ -10,7 +10,7 @@ package struct ChecksumSQL: Sendable {
         self.shape = shape
     }
 
-    /// How a session must be set up, so that the same value is written alike on each node.
+    /// The session settings that make every node format a value identically.
     package static let setup = [
         "SET NAMES utf8mb4",
         """
@@ -19,37 +19,38 @@ package struct ChecksumSQL: Sendable {
         """,
     ]
 
-    /// Of a chunk.
+    /// The timeout for reading one chunk.
     package static let statementSeconds = 60
-    /// Of a table that is read at once.
+    /// The timeout for reading a table without a key, which takes a single statement.
     package static let wholeTableSeconds = 600
 
-    /// Two fields: `COUNT(*)` and the sum.
+    /// Selects two fields: `COUNT(*)` and the checksum.
     package func sum(_ range: KeyRange) -> String? {
         guard let condition = condition(range) else { return nil }
         let select = "SELECT COUNT(*), SUM(CAST(CONV(LEFT(\(digest),16),16,10) AS UNSIGNED)) FROM \(source) WHERE \(condition)"
         return shape.key.isEmpty ? "SET STATEMENT max_statement_time=\(Self.wholeTableSeconds) FOR \(select)" : select
     }
 
-    /// The key of the row at that place in the range, counted from 1; no row where there are fewer.
+    /// Selects the key of the given row (1-based) in the range. The result is empty if the range has fewer rows.
     package func cut(_ range: KeyRange, row: Int) -> String? {
         guard let condition = condition(range), !shape.key.isEmpty else { return nil }
         return "SELECT \(keyExpressions) FROM \(source) WHERE \(condition) ORDER BY \(order) LIMIT \(row - 1),1"
     }
 
-    /// Each row's key, a field a column, and its digest.
+    /// Selects each row's key, one field per column, and its digest.
     package func list(_ range: KeyRange, rowsMax: Int) -> String? {
         guard let condition = condition(range), !shape.key.isEmpty else { return nil }
         return "SELECT \(keyExpressions), \(digest) FROM \(source) WHERE \(condition) ORDER BY \(order) LIMIT \(rowsMax)"
     }
 
-    /// Always with an index hint, which no view takes: one put in the table's place would run its owner's functions with the node's rights.
+    /// Always has an index hint, which views reject. A view that replaced the table would run its owner's functions with the node's
+    /// privileges.
     private var source: String { name.sql + (shape.index.isEmpty ? " USE INDEX ()" : " FORCE INDEX (\(Quoting.name(shape.index)))") }
     private var order: String { shape.key.map { Quoting.name($0.name) }.joined(separator: ",") }
     private var keyExpressions: String { shape.key.map(\.keyExpression).joined(separator: ",") }
     private var digest: String { "MD5(CONCAT_WS('|',\(shape.columns.map(\.checksumPart).joined(separator: ","))))" }
 
-    /// Nil when a bound is no key of this table.
+    /// Returns nil if a bound is not a valid key of this table.
     private func condition(_ range: KeyRange) -> String? {
         var parts: [String] = []
         for (bound, isLower) in [(range.after, true), (range.through, false)] {
@@ -60,7 +61,7 @@ package struct ChecksumSQL: Sendable {
                 guard let literal = column.literal(part) else { return nil }
                 literals.append(literal)
             }
-            // The first column by itself lets MariaDB find the range in the index.
+            // A separate condition on the first column lets MariaDB use an index range scan.
             if shape.key.count > 1 { parts.append("\(Quoting.name(first.name))\(isLower ? ">=" : "<=")\(literals[0])") }
             parts.append(comparison(literals[...], shape.key[...], isLower))
         }

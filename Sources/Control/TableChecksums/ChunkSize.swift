@@ -1,4 +1,4 @@
-/// How many rows to compare at a time, so that one statement takes about a fifth of a second on the slowest node.
+/// The number of rows to compare at a time, adapted so that one statement takes about 200 ms on the slowest node.
 package struct ChunkSize: Equatable, Sendable {
     package static let rowsMin = 100
     package static let rowsMax = 200_000
@@ -9,7 +9,7 @@ package struct ChunkSize: Equatable, Sendable {
 
     package init() {}
 
-    /// The last chunk took so long on the node that took longest.
+    /// Adjusts the size to the time that the last chunk took on the slowest node.
     package mutating func took(milliseconds: Int) {
         if milliseconds < Self.quickMs { rows = min(rows * 2, Self.rowsMax) }
         if milliseconds > Self.slowMs { rows = max(rows / 2, Self.rowsMin) }

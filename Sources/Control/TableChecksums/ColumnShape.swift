@@ -1,11 +1,11 @@
 import ClusterModel
 
-/// A column, as far as its values are compared.
+/// The attributes of a column that are needed to compare its values.
 package struct ColumnShape: Hashable, Sendable {
     package let name: String
     /// MariaDB's `data_type`, in lower case: `int`, `varchar`, …
     package let type: String
-    /// Of a text column.
+    /// Set only for a text column.
     package let characterSet: String?
     package let collation: String?
 
@@ -16,17 +16,17 @@ package struct ColumnShape: Hashable, Sendable {
         self.collation = collation
     }
 
-    /// How a value is written so that equal texts are equal values.
+    /// How a value is rendered so that equal text implies equal values.
     private enum Form {
         case plain
         case number
-        /// A `FLOAT` prints six digits; as a DOUBLE it prints all that tell it from any other.
+        /// A `FLOAT` prints only six digits. Converted to DOUBLE, it prints enough to distinguish it from any other value.
         case floating
-        /// By number: the text of a wrong value and that of an empty one are alike.
+        /// Rendered as a number, because an invalid value and an empty value have the same text.
         case member
         case text
         case binary
-        /// Any length: its digest stands for it.
+        /// A value of unbounded length, represented by its digest.
         case large
         case other
     }
@@ -46,7 +46,7 @@ package struct ColumnShape: Hashable, Sendable {
         }
     }
 
-    /// The value, its length before it, so that no two rows are written alike; `N` for NULL.
+    /// The SQL expression for the value, with a length prefix so that different rows never render identically. NULL renders as `N`.
     var checksumPart: String {
         let name = Quoting.name(name)
         let value =
@@ -61,7 +61,8 @@ package struct ColumnShape: Hashable, Sendable {
         return "COALESCE(CONCAT(LENGTH(\(value)),':',\(value)),'N')"
     }
 
-    /// Whether a table can be cut by this column's order: its values can be written so that MariaDB finds the very same place again.
+    /// Whether a table can be chunked by this column: its values can be written as literals that MariaDB sorts to exactly the same
+    /// position.
     package var orders: Bool {
         switch form {
         case .plain, .number, .binary: true
@@ -70,31 +71,31 @@ package struct ColumnShape: Hashable, Sendable {
         }
     }
 
-    /// The value as a part of a `Key`.
+    /// The SQL expression that selects the value as a part of a `Key`.
     var keyExpression: String {
         let name = Quoting.name(name)
         return form == .text || form == .binary ? "HEX(\(name))" : name
     }
 
-    /// A part of a `Key` as SQL; nil when it is none: whoever sent it can't be trusted with more.
+    /// Returns a part of a `Key` as an SQL literal, or nil if it is malformed. The sender is not trusted to supply SQL.
     func literal(_ part: String) -> String? {
         switch form {
         case .text:
             guard let characterSet, let collation, part.isHexadecimal, part.utf8.count % 2 == 0 else { return nil }
             return "_\(characterSet) X'\(part)' COLLATE \(collation)"
         case .binary: return part.isHexadecimal && part.utf8.count % 2 == 0 ? "X'\(part)'" : nil
-        // In quotes it would be compared as a floating-point number.
-        case .number: return !part.isEmpty && part.utf8.allSatisfy(Self.isOfNumber) ? part : nil
+        // A quoted value would be compared as a floating-point number.
+        case .number: return !part.isEmpty && part.utf8.allSatisfy(Self.isNumericByte) ? part : nil
         case .plain: return !part.isEmpty && part.utf8.allSatisfy(Self.isPlain) ? "'\(part)'" : nil
         case .floating, .member, .large, .other: return nil
         }
     }
 
-    private static func isOfNumber(_ byte: UInt8) -> Bool {
+    private static func isNumericByte(_ byte: UInt8) -> Bool {
         (UInt8(ascii: "0")...UInt8(ascii: "9")).contains(byte) || byte == UInt8(ascii: "-") || byte == UInt8(ascii: ".")
     }
 
-    /// Digits, and what stands between those of numbers, times, UUIDs and addresses.
+    /// Whether the byte is a hexadecimal digit or a separator used in numbers, times, UUIDs and addresses.
     private static func isPlain(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "f"), UInt8(ascii: "A")...UInt8(ascii: "F"): true
@@ -103,7 +104,7 @@ package struct ColumnShape: Hashable, Sendable {
         }
     }
 
-    /// A part of a `Key` for people.
+    /// Formats a part of a `Key` for display.
     func shown(_ part: String) -> String {
         guard form == .text || form == .binary else { return part }
         let bytes = part.hexadecimalBytes

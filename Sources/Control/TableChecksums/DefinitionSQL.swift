@@ -1,14 +1,14 @@
 import ClusterModel
 
-/// The statements by which a node tells what tables it has and how they are defined.
+/// The statements that a node runs to list its tables and read their definitions.
 package enum DefinitionSQL {
-    /// Names of a page.
+    /// The number of names per page.
     package static let pageRows = 500
 
-    /// A list in SQL of the server's own databases, which differ between nodes by design.
+    /// An SQL list of the system databases, which differ between nodes by design.
     package static let systems = "('mysql','information_schema','performance_schema','sys')"
 
-    /// Rows of `database`, `table`, in binary order, the table NULL for a database itself; those behind `after`.
+    /// Selects one page of (database, table) rows that follow `after`, in binary order. The table is NULL in the row for a database itself.
     package static func names(database: String?, table: String?, after: TableName?) -> String {
         var filter = "WHERE d NOT IN \(systems)"
         if let database { filter += " AND BINARY d=BINARY \(Quoting.text(database))" }
@@ -24,7 +24,7 @@ package enum DefinitionSQL {
             """
     }
 
-    /// Type, engine, and whether that has transactions.
+    /// Selects the table type, the engine, and whether the engine is transactional.
     package static func kind(_ name: TableName) -> String {
         """
         SELECT table_type, COALESCE(engine,''), (SELECT transactions FROM information_schema.engines AS e WHERE e.engine=t.engine) \
@@ -32,7 +32,7 @@ package enum DefinitionSQL {
         """
     }
 
-    /// Name, type, character set, collation of each column.
+    /// Selects the name, type, character set and collation of each column.
     package static func columns(_ name: TableName) -> String {
         """
         SELECT column_name, data_type, character_set_name, collation_name FROM information_schema.columns WHERE \(condition(name)) \
@@ -40,7 +40,7 @@ package enum DefinitionSQL {
         """
     }
 
-    /// Index, column, whether it is whole and without NULLs; the primary key first.
+    /// Selects each unique index's columns, primary key first: index, column, and whether it is a non-null, full-length B-tree column.
     package static func uniqueKeys(_ name: TableName) -> String {
         """
         SELECT index_name, column_name, IF(sub_part IS NULL AND nullable<>'YES' AND index_type='BTREE',1,0) FROM information_schema.statistics \
@@ -56,7 +56,7 @@ package enum DefinitionSQL {
         }
     }
 
-    /// Without the next AUTO_INCREMENT, which is not replicated where a rollback left a gap.
+    /// Removes the AUTO_INCREMENT counter, which is not replicated when a rollback leaves a gap.
     package static func withoutCounter(_ definition: String) -> String {
         definition.split(separator: "\n", omittingEmptySubsequences: false).map { line in
             guard line.hasPrefix(")") else { return String(line) }

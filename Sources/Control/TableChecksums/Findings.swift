@@ -1,9 +1,9 @@
-/// How a node's rows of one table differ from the reference's.
+/// The differences between a node's rows of one table and the reference node's.
 package struct Findings: Equatable, Sendable {
-    /// Keys that are named of each kind.
+    /// The maximum number of keys reported for each kind of difference.
     package static let namedMax = 10
 
-    /// Rows of one kind: how many, and the first keys.
+    /// The rows with one kind of difference: their count and the first keys.
     package struct Rows: Equatable, Sendable {
         package private(set) var count = 0
         package private(set) var keys: [Key] = []
@@ -14,15 +14,15 @@ package struct Findings: Equatable, Sendable {
         }
     }
 
-    /// The reference has them, this node does not.
+    /// Rows that only the reference has.
     package internal(set) var missing = Rows()
-    /// The other way round.
+    /// Rows that only this node has.
     package internal(set) var extra = Rows()
-    /// Both have them, with other values.
+    /// Rows that both have, with different values.
     package internal(set) var changed = Rows()
-    /// Where no key tells rows apart: how many there are here and on the reference.
+    /// For a table without a usable key, the row counts on this node and on the reference.
     package internal(set) var counts: (here: Int, reference: Int)?
-    /// The search was ended: there may be more.
+    /// The search stopped early, so there may be more differences.
     package internal(set) var isCut = false
 
     package init() {}
@@ -35,7 +35,7 @@ package struct Findings: Equatable, Sendable {
     package var isEmpty: Bool { rowCount == 0 && counts == nil }
     package var rowCount: Int { missing.count + extra.count + changed.count }
 
-    /// Compares the rows of a range, each list in any order.
+    /// Compares the rows of a range. Both lists may be in any order.
     mutating func compare(_ reference: [RowDigest], _ here: [RowDigest]) {
         let own = Dictionary(here.map { ($0.key, $0.digest) }) { first, _ in first }
         let wanted = Dictionary(reference.map { ($0.key, $0.digest) }) { first, _ in first }
@@ -49,12 +49,12 @@ package struct Findings: Equatable, Sendable {
         for row in here where wanted[row.key] == nil { extra.add(row.key) }
     }
 
-    /// In one line: `1 row changed: (7); 2 rows missing: (9), (10)`.
+    /// Returns a one-line summary, such as `1 row changed: (7); 2 rows missing: (9), (10)`.
     package func words(_ key: [ColumnShape]) -> String {
         if let counts {
             return counts.here == counts.reference
-                ? "\(counts.here) rows, as on the master, with other values; no key tells which"
-                : "\(counts.here) rows here, \(counts.reference) on the master; no key tells which"
+                ? "\(counts.here) rows, as on the master, with other values; no usable key to identify them"
+                : "\(counts.here) rows here, \(counts.reference) on the master; no usable key to identify them"
         }
         let parts = [(changed, "changed"), (missing, "missing"), (extra, "extra")].filter { $0.0.count > 0 }.map { rows, what in
             let names = rows.keys.map { Self.shown($0, key) }.joined(separator: ", ")

@@ -1,10 +1,10 @@
-/// The key of a row: a text for each of its columns, strings and binary values in hexadecimal digits.
+/// The key of a row, as one string per column. Text and binary values are hex-encoded.
 package struct Key: Hashable, Sendable {
     package let parts: [String]
     package init(_ parts: [String]) { self.parts = parts }
 }
 
-/// Rows by their key: behind one key, up to and with another; nil is no bound.
+/// A range of keys that excludes `after` and includes `through`. A nil bound is unbounded.
 package struct KeyRange: Hashable, Sendable {
     package var after: Key?
     package var through: Key?
@@ -17,10 +17,10 @@ package struct KeyRange: Hashable, Sendable {
     package static let all = KeyRange()
 }
 
-/// How many rows a range has on a node, and what they sum up to.
+/// The row count and checksum of a range on one node.
 package struct RangeSum: Hashable, Sendable {
     package let rows: Int
-    /// The sum of 64 bits of each row's MD5, in decimal; the rows' order does not count, how often a row is there does.
+    /// The decimal sum of 64 bits of each row's MD5. It is independent of row order, but sensitive to duplicate rows.
     package let sum: String
 
     package init(rows: Int, sum: String) {

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// Which nodes' tables verifications found to differ from the master's, and no later one found to be the same. Each node keeps the same list.
+/// The tables, by node, that differed from the master's when they were last verified. Every node stores the same list.
 package struct KnownDifferences: Hashable, Sendable {
     package struct Difference: Hashable, Sendable, Comparable {
         package let node: NodeID
@@ -11,7 +11,7 @@ package struct KnownDifferences: Hashable, Sendable {
         package static func < (a: Difference, b: Difference) -> Bool { (a.node, a.name) < (b.node, b.name) }
     }
 
-    /// Beyond that many tables a few more tell nothing new.
+    /// Beyond this many tables, further entries add no useful information.
     private static let countMax = 1000
     private static let namedMax = 3
 
@@ -19,12 +19,12 @@ package struct KnownDifferences: Hashable, Sendable {
 
     package init(_ all: Set<Difference> = []) { self.all = all }
 
-    /// A verification is through that `covered` these; `found` differ.
+    /// Records a finished verification: replaces the entries that it `covered` with the differences that it `found`.
     package mutating func verified(_ covered: (Difference) -> Bool, found: Set<Difference>) {
         all = Set((all.filter { !covered($0) }.union(found)).sorted().prefix(Self.countMax))
     }
 
-    /// A sentence for a tired operator; nil where these nodes hold the same, as far as is known.
+    /// Returns a message for the operator, or nil if none of these nodes is known to differ.
     package func words(of members: Set<NodeID>) -> String? {
         let byNode = Dictionary(grouping: all.filter { members.contains($0.node) }.sorted(), by: \.node).sorted { $0.key < $1.key }
         guard !byNode.isEmpty else { return nil }
@@ -33,15 +33,15 @@ package struct KnownDifferences: Hashable, Sendable {
             return "node \(node) (\(named)\(found.count > Self.namedMax ? " and \(found.count - Self.namedMax) more" : ""))"
         }
         return "Not all nodes hold the same: .verify found differences from the master on \(nodes.joined(separator: ", ")); "
-            + "say .rebuild there, then .verify again."
+            + "run .rebuild on those nodes, then .verify again."
     }
 
-    // MARK: As text
+    // MARK: Serialization
 
-    /// Three words each, node, database and table, with a zero byte behind each: no name holds one.
+    /// Three NUL-terminated fields per entry: node, database and table. No name can contain a NUL byte.
     package var text: String { all.sorted().map { "\($0.node)\0\($0.name.database)\0\($0.name.table ?? "")\0" }.joined() }
 
-    /// Nil for what is no such list.
+    /// Returns nil if the text is malformed.
     package init?(text: String) {
         let words = text.split(separator: "\0", omittingEmptySubsequences: false).dropLast()
         guard text.isEmpty || text.hasSuffix("\0"), words.count % 3 == 0, words.count <= 3 * Self.countMax else { return nil }

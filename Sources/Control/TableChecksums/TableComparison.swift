@@ -1,38 +1,38 @@
 package import ClusterModel
 
-/// Compares one table's rows on several nodes, in chunks by its key, and narrows down what differs until the rows can be named.
+/// Compares one table across several nodes in chunks by key, and bisects each differing chunk until the rows can be identified.
 ///
 ///     cutting ──► summing ──same──► cutting …
 ///                    └──differs──► halving ──► summing …  or  listing ──► the next suspect, then cutting …
 ///
-/// Each event answers the last action; there is always one at a time.
+/// Each event is the result of the previous action. Only one action is outstanding at a time.
 package struct TableComparison: Sendable {
     package enum Action: Equatable, Sendable {
-        /// Tell the key of the row at that place in the range, on this node.
+        /// Fetch the key of the given row of the range from this node.
         case cut(KeyRange, row: Int, on: NodeID)
         case sum(KeyRange, on: [NodeID])
         case list(KeyRange, rowsMax: Int, on: [NodeID])
         case finished
     }
 
-    /// A differing range of so few rows is listed rather than halved.
+    /// A differing range with at most this many rows is listed rather than bisected.
     package static let listedRows = 100
-    /// Rows a node may list: a range is cut by one node's rows, another may have more there.
+    /// The maximum number of rows that a node lists. A range is sized by one node's rows, and another node may have more in it.
     package static let listedRowsMax = 400
-    /// After so many lists of one table its difference is plain, and the search ends.
+    /// The search stops after this many listings of one table, because the difference is evident by then.
     package static let listsMax = 50
 
     private enum State: Equatable {
         case cutting
         case summing(KeyRange, isLast: Bool)
         case halving(Suspect)
-        /// Halves of a suspect, or a whole table without a key.
-        case weighing(KeyRange, [NodeID])
+        /// Checksumming one half of a suspect range.
+        case checkingHalf(KeyRange, [NodeID])
         case listing(KeyRange, [NodeID])
         case finished
     }
 
-    /// A range that differs on these nodes; `rows` is the most that any has there.
+    /// A range that differs on these nodes. `rows` is the highest row count of any node in the range.
     private struct Suspect: Equatable {
         let range: KeyRange
         let nodes: [NodeID]
@@ -41,7 +41,7 @@ package struct TableComparison: Sendable {
     }
 
     private enum Work: Equatable {
-        case weigh(KeyRange, [NodeID])
+        case checkHalf(KeyRange, [NodeID])
         case narrow(Suspect)
     }
 
@@ -53,9 +53,9 @@ package struct TableComparison: Sendable {
     private var cursor: Key?
     private var isAtEnd = false
     private var lists = 0
-    /// How large the next chunk is.
+    /// The size of the next chunk.
     package var size: ChunkSize
-    /// Of the reference, so far.
+    /// The number of the reference node's rows compared so far.
     package private(set) var rowsCompared = 0
     package private(set) var findings: [NodeID: Findings] = [:]
 
@@ -76,7 +76,7 @@ package struct TableComparison: Sendable {
         return cutNext()
     }
 
-    /// A node is gone; what was asked of it is answered without it.
+    /// Drops a node from the comparison. The outstanding action completes without its response.
     package mutating func lost(_ node: NodeID) { others.removeAll { $0 == node } }
 
     package mutating func wasCut(at key: Key?) -> Action {
@@ -88,12 +88,12 @@ package struct TableComparison: Sendable {
             state = .summing(range, isLast: isAtEnd)
             return .sum(range, on: [reference] + others)
         case .halving(let suspect):
-            // Rows of one key can't be told apart any further.
+            // Rows with the same key cannot be split any further.
             guard let key, key != suspect.range.through else { return list(suspect) }
-            work.append(.weigh(KeyRange(after: key, through: suspect.range.through), suspect.nodes))
-            work.append(.weigh(KeyRange(after: suspect.range.after, through: key), suspect.nodes))
+            work.append(.checkHalf(KeyRange(after: key, through: suspect.range.through), suspect.nodes))
+            work.append(.checkHalf(KeyRange(after: suspect.range.after, through: key), suspect.nodes))
             return next()
-        case .summing, .weighing, .listing, .finished: preconditionFailure("a cut answers a cut")
+        case .summing, .checkingHalf, .listing, .finished: preconditionFailure("wasCut follows a cut action")
         }
     }
 
@@ -101,17 +101,17 @@ package struct TableComparison: Sendable {
         switch state {
         case .summing(let range, _):
             rowsCompared += sums[reference]?.rows ?? 0
-            weighed(range, others, sums)
+            compareSums(range, others, sums)
             return next()
-        case .weighing(let range, let nodes):
-            weighed(range, nodes, sums)
+        case .checkingHalf(let range, let nodes):
+            compareSums(range, nodes, sums)
             return next()
-        case .cutting, .halving, .listing, .finished: preconditionFailure("sums answer a sum")
+        case .cutting, .halving, .listing, .finished: preconditionFailure("summed follows a sum action")
         }
     }
 
     package mutating func listed(_ rows: [NodeID: [RowDigest]]) -> Action {
-        guard case .listing(_, let nodes) = state else { preconditionFailure("lists answer a list") }
+        guard case .listing(_, let nodes) = state else { preconditionFailure("listed follows a list action") }
         lists += 1
         for node in nodes {
             guard let wanted = rows[reference], let here = rows[node] else { continue }
@@ -124,7 +124,7 @@ package struct TableComparison: Sendable {
 
     // MARK: Steps
 
-    private mutating func weighed(_ range: KeyRange, _ nodes: [NodeID], _ sums: [NodeID: RangeSum]) {
+    private mutating func compareSums(_ range: KeyRange, _ nodes: [NodeID], _ sums: [NodeID: RangeSum]) {
         guard let wanted = sums[reference] else { return }
         let differing = nodes.filter { node in sums[node].map { $0 != wanted } ?? false }
         guard !differing.isEmpty else { return }
@@ -140,10 +140,10 @@ package struct TableComparison: Sendable {
     private mutating func next() -> Action {
         guard let step = work.popLast() else { return cutNext() }
         switch step {
-        case .weigh(let range, let nodes):
+        case .checkHalf(let range, let nodes):
             let nodes = nodes.filter { others.contains($0) }
             guard !nodes.isEmpty else { return next() }
-            state = .weighing(range, nodes)
+            state = .checkingHalf(range, nodes)
             return .sum(range, on: [reference] + nodes)
         case .narrow(let suspect):
             guard suspect.rows > Self.listedRows, suspect.fullest == reference || others.contains(suspect.fullest) else { return list(suspect) }

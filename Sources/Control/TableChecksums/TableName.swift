@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// What is compared: a table, a view, a sequence, or, without a table, a database itself.
+/// The name of an object to compare: a table, a view, a sequence or, if `table` is nil, a database.
 package struct TableName: Hashable, Sendable, Comparable, CustomStringConvertible {
     package let database: String
     package let table: String?
@@ -12,9 +12,9 @@ package struct TableName: Hashable, Sendable, Comparable, CustomStringConvertibl
 
     package var description: String { table.map { "\(database).\($0)" } ?? database }
 
-    /// As SQL, quoted.
+    /// The name quoted for SQL.
     var sql: String { table.map { "\(Quoting.name(database)).\(Quoting.name($0))" } ?? Quoting.name(database) }
 
-    /// By database, a database before its tables.
+    /// Orders by database, with each database before its tables.
     package static func < (a: TableName, b: TableName) -> Bool { (a.database, a.table ?? "") < (b.database, b.table ?? "") }
 }

@@ -1,4 +1,4 @@
-/// What a node says of a table: its definition, and what it takes to compare its rows.
+/// A table's definition on one node, and the metadata needed to compare its rows.
 package struct TableShape: Hashable, Sendable {
     package enum Kind: String, Sendable {
         case database = "DATABASE"
@@ -9,16 +9,16 @@ package struct TableShape: Hashable, Sendable {
     }
 
     package let kind: Kind
-    /// As `SHOW CREATE` tells it, without the next AUTO_INCREMENT.
+    /// The output of `SHOW CREATE`, without the AUTO_INCREMENT counter.
     package let definition: String
-    /// Of a table.
+    /// Empty for an object that has no storage engine.
     package let engine: String
-    /// Whether the engine has snapshots.
+    /// Whether the engine supports consistent snapshots.
     package let isTransactional: Bool
     package let columns: [ColumnShape]
-    /// The index to cut it by; empty: none is fit.
+    /// The index by which the table is chunked. Empty if none is suitable.
     package let index: String
-    /// That index's columns.
+    /// The columns of that index.
     package let key: [ColumnShape]
 
     package init(
@@ -34,12 +34,12 @@ package struct TableShape: Hashable, Sendable {
         self.key = key
     }
 
-    /// What of it is compared.
+    /// The parts of an object that are compared.
     package enum Comparison: Equatable, Sendable {
         case definitionOnly
-        /// In chunks where it has a key, else at once.
+        /// Rows are compared in chunks if the table has a key, and otherwise in a single statement.
         case rows(isKeyed: Bool)
-        /// Rows can't be compared: why.
+        /// Rows cannot be compared, for the given reason.
         case skipped(String)
     }
 
@@ -54,7 +54,7 @@ package struct TableShape: Hashable, Sendable {
         }
     }
 
-    /// How another node's definition differs, in words.
+    /// Describes how another node's definition differs from this one, which is the master's.
     package func difference(_ other: TableShape) -> String {
         if kind != other.kind { return "it is a \(other.kind.rawValue.lowercased()) here, a \(kind.rawValue.lowercased()) on the master" }
         for (own, their) in zip(columns, other.columns) where own != their {

@@ -1,40 +1,40 @@
-/// What the node that drives a verification asks another one, as it goes over a link: a word, then its fields.
+/// A request from the node that coordinates a verification to a participant. It is sent as a keyword followed by fields.
 package enum VerifyRequest: Hashable, Sendable {
-    /// Who belongs to the cluster; of the master, who knows it first.
+    /// List the cluster's nodes. Sent to the master, which learns of new members first.
     case nodes
-    /// Make the database ready for cheap snapshots; on the master.
+    /// Prepare the database so that snapshots are cheap. Sent to the master.
     case prepare
-    /// The names behind `after`; a page of them.
+    /// List one page of the names that follow `after`.
     case names(database: String?, table: String?, after: TableName?)
-    /// How it is defined, once the node has applied that sequence; 0 does not wait.
+    /// Return the table's definition once the node has applied that sequence number. 0 does not wait.
     case shape(TableName, atLeast: UInt64)
-    /// Have the database apply no more than it has been given, for a moment; on a slave.
+    /// Briefly pause applying after the transactions already passed to the database. Sent to a slave.
     case hold
-    /// Take a snapshot, once the node has applied that sequence; on the master.
+    /// Open a consistent snapshot once the node has applied that sequence number. Sent to the master.
     case snapshot(atLeast: UInt64)
-    /// Take a snapshot at exactly that sequence, then apply again; on a slave that holds.
+    /// Open a consistent snapshot at exactly that sequence number, then resume applying. Sent to a paused slave.
     case snapshotAt(UInt64)
     case endSnapshot
-    /// Of a table whose shape was asked for.
+    /// `cut`, `sum` and `list` apply to the table of the preceding `shape` request.
     case cut(TableName, KeyRange, row: Int)
     case sum(TableName, KeyRange)
     case list(TableName, KeyRange, rowsMax: Int)
-    /// Keep what is known to differ, in place of what the node knew.
+    /// Replace the node's stored list of known differences.
     case keep(KnownDifferences)
 }
 
-/// Why a request was not done.
+/// The reason that a verification request failed.
 package enum VerifyProblem: Error, Hashable, Sendable {
-    /// The table was redefined since the snapshot, or is locked by who does that: a new one may tell.
+    /// The table was altered after the snapshot was opened, or is locked by DDL. A new snapshot may succeed.
     case redefined(String)
-    /// The slave was let go on before the snapshot, or is further than asked for.
+    /// The slave resumed applying before the snapshot was opened, or is already past the requested position.
     case passed
-    /// The slave did not get so far in time.
+    /// The slave did not reach the position in time.
     case behind(String)
-    /// Another verification runs there.
+    /// The node is taking part in another verification.
     case busy
     case failed(String)
-    /// The node is not reached any more.
+    /// The node is no longer reachable.
     case lost(String)
 
     package var words: String {
@@ -65,7 +65,7 @@ extension VerifyRequest {
         }
     }
 
-    /// Nil when the fields are no request of this version.
+    /// Returns nil if the fields are not a request that this version knows.
     package init?(_ fields: [String?]) {
         var rest = fields[...]
         func text() -> String? { rest.popFirst() ?? nil }
@@ -106,7 +106,7 @@ extension VerifyRequest {
         self = request
     }
 
-    /// How many parts each bound has, 0 for none, and those.
+    /// Encodes each bound as its number of parts (0 if unbounded), followed by the parts.
     private static func fields(_ range: KeyRange) -> [String?] {
         [range.after, range.through].flatMap { key in [String(key?.parts.count ?? 0)] + (key?.parts ?? []) }
     }
@@ -126,7 +126,7 @@ extension VerifyRequest {
 }
 
 extension VerifyProblem {
-    /// A word and words, for a link.
+    /// The wire format: a keyword and a message.
     package var fields: [String?] {
         switch self {
         case .redefined(let why): ["redefined", why]

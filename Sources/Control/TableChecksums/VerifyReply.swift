@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// What a node answers in a verification: rows of fields.
+/// A node's response to a `VerifyRequest`, as rows of fields.
 package struct VerifyReply: Hashable, Sendable {
     package let rows: [[String?]]
 
@@ -11,12 +11,12 @@ package struct VerifyReply: Hashable, Sendable {
     private var firstRow: [String?] { rows.first ?? [] }
     private func field(_ index: Int) -> String? { index < firstRow.count ? firstRow[index] : nil }
 
-    // MARK: What it was answered with
+    // MARK: Accessors by request
 
-    /// To `hold`: how far the slave may go. To `snapshot`: the position as a GTID.
+    /// For `hold`, the last sequence number that the slave may apply. For `snapshot`, the position as a GTID.
     package var first: String? { field(0) }
 
-    /// To `nodes`: each node's number and address.
+    /// For `nodes`, each node's ID and address.
     package var nodes: [(id: NodeID, address: String)] {
         rows.compactMap { row in
             guard row.count == 2, let id = row[0].flatMap({ NodeID($0) }), let address = row[1] else { return nil }
@@ -28,7 +28,7 @@ package struct VerifyReply: Hashable, Sendable {
         rows.compactMap { row in row.count == 2 ? row[0].map { TableName(database: $0, table: row[1]) } : nil }
     }
 
-    /// To `cut`; nil: the range has fewer rows.
+    /// For `cut`, the key of the requested row, or nil if the range has fewer rows.
     package var key: Key? {
         let parts = firstRow.compactMap { $0 }
         return parts.isEmpty || parts.count != firstRow.count ? nil : Key(parts)
@@ -47,9 +47,10 @@ package struct VerifyReply: Hashable, Sendable {
         }
     }
 
-    // MARK: A shape
+    // MARK: Table definitions
 
-    /// The first row: kind, engine, whether it has transactions, index, definition, the node's position; then each column, then each of the key.
+    /// The first row has the kind, engine, transaction support, index, definition and node position. Rows for columns, then key columns,
+    /// follow.
     package init(_ shape: TableShape?, sequence: UInt64) {
         guard let shape else {
             rows = [[nil, nil, nil, nil, nil, String(sequence)]]
@@ -63,7 +64,7 @@ package struct VerifyReply: Hashable, Sendable {
             }
     }
 
-    /// Nil where there is no such table.
+    /// Nil if the table does not exist.
     package var shape: TableShape? {
         guard let kind = field(0).flatMap(TableShape.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
         func columns(_ mark: String) -> [ColumnShape] {
@@ -77,6 +78,6 @@ package struct VerifyReply: Hashable, Sendable {
             index: field(3) ?? "", key: columns("k"))
     }
 
-    /// How far the node was when it told a shape.
+    /// The node's position when it reported the definition.
     package var sequence: UInt64 { field(5).flatMap { UInt64($0) } ?? 0 }
 }
