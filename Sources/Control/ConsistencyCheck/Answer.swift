@@ -1,7 +1,7 @@
 package import EventLoop
 package import TableChecksums
 
-/// Something that is given once, and waited for by one; what comes after the first is dropped.
+/// A one-shot result with a single waiter. Results after the first are ignored.
 @LoopActor package final class Answer<Value: Sendable> {
     private var result: Result<Value, VerifyProblem>?
     private var waiter: CheckedContinuation<Result<Value, VerifyProblem>, Never>?

@@ -8,36 +8,36 @@ import SystemIO
 package import TableChecksums
 package import TextProtocol
 
-/// What a verification asks of the node it runs on.
+/// The services that verification needs from the node that it runs on.
 @LoopActor package protocol VerifyHost: AnyObject {
-    /// Everybody this node knows of.
+    /// Returns all nodes that this node knows of.
     func nodes() -> [NodeStatus]
-    /// Nil on a master, which applies nothing.
+    /// Nil on a master, which does not apply a journal.
     var positionHold: (any PositionHold)? { get }
 }
 
-/// Keeps a slave's database at one position for a moment. It goes by itself after its time.
+/// Briefly pauses a slave's database at one position. The pause expires automatically.
 @LoopActor package protocol PositionHold: AnyObject {
     var isHolding: Bool { get }
-    /// Since it began.
+    /// The time since the pause began.
     var heldMs: Int { get }
-    /// Applies no more from now on, for at most so long; the last sequence that may be applied already.
+    /// Pauses applying for at most `milliseconds`. Returns the last sequence number that may already have been applied.
     func begin(milliseconds: Int) -> UInt64
-    /// Applies what comes up to `sequence`, and no more for at most so long; false when nothing is held, or more may be applied already.
+    /// Applies up to `sequence`, then pauses for at most `milliseconds`. Returns false if not paused, or if more may already be applied.
     func move(to sequence: UInt64, milliseconds: Int) -> Bool
     func end()
 }
 
-/// A node's verifications: the one that it drives, and the one that reads its database, of which there is one at a time.
+/// Owns a node's verifications: at most one that the node coordinates, and at most one that reads its database.
 @LoopActor package final class Verifier {
     private let context: NodeContext
     package private(set) unowned var host: any VerifyHost
     package private(set) var run: VerifyRun?
     private var worker: VerifyWorker?
-    /// What came of the last run that this node drove.
+    /// The result of the last run that this node coordinated.
     private var last: String?
 
-    /// On disk, too: a restart makes nothing the same.
+    /// Also stored on disk, because differences outlast a restart.
     package private(set) var known = KnownDifferences()
     private var path: String { context.directory.path + "/differences" }
 
@@ -50,7 +50,7 @@ package import TextProtocol
             case nil: break
             }
         } catch {
-            context.log.warning("what differs between the nodes is not known any more; .verify tells", ["why": "\(error)"])
+            context.log.warning("could not read the stored differences between nodes; run .verify again", ["why": "\(error)"])
         }
     }
 
@@ -62,14 +62,14 @@ package import TextProtocol
             if let words { context.log.record("a difference was found", ["what": words]) } else { context.log.record("the nodes differ no more") }
         }
         do throws(SystemError) { try TextFile.replaceChecked(path, with: new.text) } catch {
-            context.log.warning("what differs between the nodes could not be stored", ["why": "\(error)"])
+            context.log.warning("could not store the differences between nodes", ["why": "\(error)"])
         }
     }
 
-    /// For `health`.
+    /// The message about known differences, for `health`.
     package var words: String? { known.words(of: Set(context.membership.configuration.members.map(\.id))) }
 
-    /// Begins to compare; nil while another one is under way. `done` is called once, unless it is cancelled.
+    /// Starts a verification, or returns nil if one is already running. Calls `done` once, unless the run is cancelled.
     package func begin(_ scope: VerifyScope, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
         guard run == nil else { return nil }
         let run = VerifyRun(context, self, scope)
@@ -85,11 +85,11 @@ package import TextProtocol
     package func cancel(_ run: VerifyRun) {
         guard self.run === run else { return }
         self.run = nil
-        last = "ended before it was through: its client left"
+        last = "cancelled: its client disconnected"
         run.cancel()
     }
 
-    /// This node's part in a verification; nil while it takes part in another one.
+    /// Returns a worker for this node's part in a verification, or nil if the node is taking part in another one or is stopping.
     package func lease() -> VerifyWorker? {
         guard worker == nil, !context.isStopping else { return nil }
         let worker = VerifyWorker(context, self)
@@ -103,7 +103,7 @@ package import TextProtocol
         if self.worker === worker { self.worker = nil }
     }
 
-    /// How far the one is that this node drives.
+    /// The progress of the run that this node coordinates.
     package var progress: String? { run?.progress }
 
     package var statusRows: [[String?]] {

@@ -2,29 +2,29 @@ import ClusterModel
 import EventLoop
 import TableChecksums
 
-/// How one table is defined on each node.
+/// The result of comparing one table's definition across nodes.
 struct VerifyDefinitions {
-    /// Nil: the master has no such table.
+    /// Nil if the master has no such table.
     package let master: TableShape?
     package private(set) var same: [NodeID] = []
-    /// How they differ.
+    /// A description of the difference for each node whose definition differs.
     private(set) var differing: [NodeID: String] = [:]
-    /// Why they could not tell.
+    /// The error for each node whose definition could not be read.
     package private(set) var unread: [NodeID: String] = [:]
 
-    /// As each node has it just now; one that is behind may seem to differ.
+    /// Reads each node's current definition. A lagging node may appear to differ.
     @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyProblem) -> VerifyDefinitions {
         let replies = await snapshots.askAll([snapshots.master] + snapshots.others, .shape(name, atLeast: 0))
-        guard let own = replies[snapshots.master] else { throw .lost("the master is gone") }
+        guard let own = replies[snapshots.master] else { throw .lost("the master is unreachable") }
         return VerifyDefinitions(try own.get().shape, replies, snapshots)
     }
 
-    /// Where some seem to differ: asks again those that had time to come up to the master, whose own definition must not change meanwhile.
+    /// Rechecks an apparent difference after the other nodes have caught up with the master, whose definition must not change meanwhile.
     @LoopActor package static func confirm(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyProblem) -> VerifyDefinitions {
         let before = try await snapshots.ask(snapshots.master, .shape(name, atLeast: 0))
         let replies = await snapshots.askAll(snapshots.others, .shape(name, atLeast: before.sequence))
         let after = try await snapshots.ask(snapshots.master, .shape(name, atLeast: 0))
-        guard before.shape == after.shape else { throw .redefined("on the master, while it was asked for") }
+        guard before.shape == after.shape else { throw .redefined("on the master, during the comparison") }
         return VerifyDefinitions(after.shape, replies, snapshots)
     }
 

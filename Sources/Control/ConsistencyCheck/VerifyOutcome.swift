@@ -2,7 +2,7 @@ package import ClusterModel
 package import TableChecksums
 package import TextProtocol
 
-/// What a verification came to.
+/// The result of a verification.
 package struct VerifyOutcome {
     package enum State: String {
         case same
@@ -11,12 +11,12 @@ package struct VerifyOutcome {
         case unverified
     }
 
-    /// One table on one node.
+    /// The result for one table on one node.
     package struct Line {
-        /// Nil: all that was not compared otherwise on this node.
+        /// Nil stands for everything on this node that has no line of its own.
         package let name: TableName?
         package let node: NodeID
-        /// Compared, as the master has them; nil where no rows were.
+        /// The number of the master's rows that were compared, or nil if rows were not compared.
         package let rows: Int?
         package let state: State
         package let detail: String?
@@ -27,7 +27,7 @@ package struct VerifyOutcome {
     package var lines: [Line] = []
     /// The last snapshot's position.
     package var position = Position.start
-    /// Nothing could be compared at all.
+    /// Set if nothing could be compared at all.
     package var error: ReplyError?
 
     package func count(_ state: State) -> Int { lines.count { $0.state == state } }
@@ -40,7 +40,7 @@ package struct VerifyOutcome {
         }
     }
 
-    /// What is known to differ after this. Who was not compared is as before.
+    /// Returns the known differences updated with this result. Entries for nodes and tables that were not compared are unchanged.
     package func added(to before: KnownDifferences, _ scope: VerifyScope) -> KnownDifferences {
         var known = before
         let unverified = lines.filter { $0.state == .unverified }
@@ -52,7 +52,7 @@ package struct VerifyOutcome {
         return known
     }
 
-    /// In one line, for the log and `.status`.
+    /// A one-line summary for the log and `.status`.
     package var words: String {
         if let error { return "not done: \(error.text)" }
         let nodes = Set(lines.map(\.node)).count

@@ -7,10 +7,10 @@ import PeerTransport
 import Replication
 import TableChecksums
 
-/// Another node that this one asks, over a connection of its own, proved by the cluster's secret where there is one.
+/// A remote participant, reached over a dedicated connection that is authenticated with the cluster secret if one is set.
 @LoopActor final class VerifyPeer: VerifyParticipant {
     private static let connectMs = 3000
-    /// More than the request takes there at most.
+    /// Returns the response timeout, which exceeds the longest time that the request can take on the peer.
     private static func answerMs(_ request: VerifyRequest) -> Int {
         switch request {
         case .nodes, .prepare, .names, .shape, .hold, .snapshot, .snapshotAt, .endSnapshot, .cut, .list: (ChecksumSQL.statementSeconds + 30) * 1000
@@ -42,7 +42,7 @@ import TableChecksums
         } catch {
             throw .lost("\(error)")
         }
-        let timer = context.loop.after(milliseconds: 2 * Self.connectMs) { [weak self] in self?.fail("it did not greet in \(2 * Self.connectMs) ms") }
+        let timer = context.loop.after(milliseconds: 2 * Self.connectMs) { [weak self] in self?.fail("no handshake within \(2 * Self.connectMs) ms") }
         defer { context.loop.cancel(timer) }
         try await greeting.value()
     }
@@ -63,8 +63,8 @@ import TableChecksums
         case .ready: greeting?.give(.success(()))
         case .answered(.response(let rows)): pending?.give(.success(VerifyReply(rows: rows)))
         case .answered(.requestFailed(let fields)): pending?.give(.failure(VerifyProblem(fields)))
-        case .answered: fail("it answered what is no answer")
-        case .snapshot: break  // asked for over a connection of its own alone
+        case .answered: fail("it sent an invalid response")
+        case .snapshot: break  // Snapshots are requested only over a separate connection.
         case .ended(let why): fail(why.words)
         }
     }

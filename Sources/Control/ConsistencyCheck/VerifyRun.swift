@@ -5,11 +5,11 @@ import NodeLogging
 import TableChecksums
 package import TextProtocol
 
-/// One verification, driven from this node: compares each node's tables with the master's, chunk by chunk, in snapshots of all nodes at one GTID.
+/// A verification that this node coordinates. Compares each node's tables with the master's, chunk by chunk, in snapshots at one GTID.
 @LoopActor package final class VerifyRun {
-    /// Names that are compared in one run.
+    /// The maximum number of tables and databases in one run.
     private static let namesMax = 100_000
-    /// Snapshots in which a table may turn out to be redefined, or locked.
+    /// The maximum number of snapshots to try for a table that keeps being altered or locked.
     private static let triesMax = 8
     private static let logEveryMs = 10_000
 
@@ -26,7 +26,7 @@ package import TextProtocol
     private let beganMs = EventLoop.nowMs()
     private var loggedMs = EventLoop.nowMs()
     private var tries: [TableName: Int] = [:]
-    /// They differed in one snapshot; a second one decides.
+    /// The tables that differed in one snapshot. A second snapshot confirms the difference.
     private var suspected: Set<TableName> = []
     private var size = ChunkSize()
 
@@ -45,12 +45,12 @@ package import TextProtocol
             for (id, why) in snapshots.lost {
                 outcome.lines.append(VerifyOutcome.Line(name: nil, node: id, rows: nil, state: .unverified, detail: why))
             }
-            if self.done != nil, outcome.error == nil { await tellFindings() }
+            if self.done != nil, outcome.error == nil { await publishDifferences() }
             finish()
         }
     }
 
-    /// The node stops: `done` hears that at once.
+    /// The node is stopping. Calls `done` immediately with an error.
     package func stop() {
         outcome.error = ReplyError(.shuttingDown, "this node is stopping; verify on another one")
         let done = self.done
@@ -58,15 +58,15 @@ package import TextProtocol
         done?(outcome)
     }
 
-    /// `done` is not called any more.
+    /// Cancels the run without calling `done`.
     package func cancel() {
         done = nil
         snapshots.close()
-        context.log.notice("verification ended before it was through", ["progress": progress])
+        context.log.notice("verification cancelled", ["progress": progress])
     }
 
-    /// Whichever node somebody asks how the cluster is, its `health` knows what differs.
-    private func tellFindings() async {
+    /// Sends the known differences to all participants, so that `health` reports them on any node.
+    private func publishDifferences() async {
         verifier.keep(outcome.added(to: verifier.known, scope))
         _ = await snapshots.askAll(([snapshots.master] + snapshots.others).filter { $0 != context.id }, .keep(verifier.known))
     }
@@ -91,7 +91,9 @@ package import TextProtocol
             try await snapshots.connect()
             guard !snapshots.others.isEmpty || !snapshots.lost.isEmpty else { throw .failed("the cluster has no other node to compare with") }
             var queue = try await names()
-            guard !queue.isEmpty || (scope.database == nil && scope.table == nil) else { throw .failed("no node has what was asked for") }
+            guard !queue.isEmpty || (scope.database == nil && scope.table == nil) else {
+                throw .failed("no node has the requested database or table")
+            }
             total = queue.count
             while !queue.isEmpty, done != nil, !snapshots.others.isEmpty {
                 try await snapshots.take()
@@ -101,12 +103,12 @@ package import TextProtocol
             if outcome.lines.isEmpty, snapshots.lost.isEmpty {
                 outcome.error = ReplyError(.verifyFailed, error.words)
             } else {
-                snapshots.lost[snapshots.master] = "what follows was not compared: \(error.words)"
+                snapshots.lost[snapshots.master] = "the remaining tables were not compared: \(error.words)"
             }
         }
     }
 
-    /// Of all nodes together.
+    /// Returns the union of the names on all nodes.
     private func names() async throws(VerifyProblem) -> [TableName] {
         var all: Set<TableName> = []
         for id in [snapshots.master] + snapshots.others {
@@ -128,7 +130,7 @@ package import TextProtocol
         return all.sorted()
     }
 
-    /// One snapshot's worth; what is left.
+    /// Compares as many tables as one snapshot allows, and returns the remaining ones.
     private func compare(_ names: [TableName]) async throws(VerifyProblem) -> [TableName] {
         var again: [TableName] = []
         for (index, name) in names.enumerated() {
@@ -167,7 +169,7 @@ package import TextProtocol
 
     // MARK: One table
 
-    /// False: it is to be looked at again, in another snapshot.
+    /// Returns false if the table must be compared again in another snapshot.
     private func compare(_ name: TableName) async throws(VerifyProblem) -> Bool {
         var definitions = try await VerifyDefinitions.read(name, snapshots)
         if !definitions.differing.isEmpty { definitions = try await VerifyDefinitions.confirm(name, snapshots) }
@@ -183,7 +185,7 @@ package import TextProtocol
         case .skipped(let why): lines += same.map { ($0, nil, .skipped, why) }
         case .rows(let isKeyed):
             let (comparison, failed) = try await rows(of: name, same, isKeyed: isKeyed)
-            // Who only happens to differ here has a difference that no second snapshot shows.
+            // A transient difference does not show up again in a second snapshot.
             if !comparison.findings.isEmpty, suspected.insert(name).inserted { return false }
             for id in same {
                 if let why = failed[id] {
@@ -195,7 +197,7 @@ package import TextProtocol
                 }
             }
         }
-        // Who was lost meanwhile is told of once, for all that was left.
+        // A node that was lost in the meantime is reported once, for all remaining tables.
         for (id, rows, state, detail) in lines where snapshots.others.contains(id) { report(name, [id], rows, state, detail) }
         return true
     }
@@ -210,7 +212,7 @@ package import TextProtocol
             switch action {
             case .cut(let range, let row, let id):
                 let replies = try await answers(name, .cut(name, range, row: row), [id], &comparison, &failed)
-                // Without its answer the range is listed, or was the last.
+                // Without a response, the range is listed or treated as the last chunk.
                 action = comparison.wasCut(at: replies[id]?.key)
             case .sum(let range, let ids):
                 let replies = try await answers(name, .sum(name, range), ids, &comparison, &failed)
@@ -224,19 +226,19 @@ package import TextProtocol
             }
             rows += comparison.rowsCompared - asked
             log()
-            // As long as the nodes worked, they rest.
+            // Throttle: pause for as long as the nodes worked, up to one second.
             await snapshots.pause(milliseconds: min(EventLoop.nowMs() - began, 1000))
             if snapshots.isOld, action != .finished { try await renewSnapshot() }
         }
-        throw .lost("it was ended")
+        throw .lost("the verification was cancelled")
     }
 
-    /// The chunks that are left come from a new snapshot; each is compared at one position.
+    /// Opens a new snapshot for the remaining chunks. Each chunk is still compared at a single position.
     private func renewSnapshot() async throws(VerifyProblem) {
         do throws(VerifyProblem) { try await snapshots.take() } catch { throw .lost(error.words) }
     }
 
-    /// The answers of those that gave one; who could not read this table is told of, and left out of the comparison.
+    /// Returns the successful responses. A node that could not read this table is added to `failed` and dropped from the comparison.
     private func answers(
         _ name: TableName, _ request: VerifyRequest, _ nodes: [NodeID], _ comparison: inout TableComparison, _ failed: inout [NodeID: String]
     ) async throws(VerifyProblem) -> [NodeID: VerifyReply] {
@@ -248,7 +250,7 @@ package import TextProtocol
                 if case .redefined = problem { throw problem }
                 if id == snapshots.master {
                     guard case .failed(let why) = problem else { throw problem }
-                    // The master can't read it, so nobody is compared.
+                    // The master cannot read the table, so no node can be compared.
                     for other in nodes where other != id {
                         failed[other] = "the master: \(why)"
                         comparison.lost(other)

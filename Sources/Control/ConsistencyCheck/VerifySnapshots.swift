@@ -12,9 +12,9 @@ import TableChecksums
     private unowned let verifier: Verifier
     private var participants: [NodeID: any VerifyParticipant] = [:]
     package private(set) var master: NodeID
-    /// Who is compared with the master.
+    /// The nodes that are compared with the master.
     package private(set) var others: [NodeID] = []
-    /// Who takes no part, or no more: why.
+    /// The nodes that never took part or dropped out, each with the reason.
     package var lost: [NodeID: String] = [:]
     package private(set) var position = Position.start
     private var takenMs = 0
@@ -27,19 +27,19 @@ import TableChecksums
         master = context.id
     }
 
-    /// A new snapshot is due: while one is open, its database keeps all that was changed since.
+    /// Whether a new snapshot is due. While a snapshot is open, the database must retain the old version of every row changed since.
     var isOld: Bool { EventLoop.nowMs() - takenMs > context.settings.verify.snapshotMs }
 
-    // MARK: Who
+    // MARK: Participants
 
-    /// Reaches every node of the cluster; throws when the master is not among them.
+    /// Connects to every node of the cluster. Throws if the master cannot be reached.
     package func connect() async throws(VerifyProblem) {
         guard let first = verifier.host.nodes().first(where: { $0.role == .master }) else { throw .failed("this node does not know its master yet") }
         master = first.id
         let nodes: [(id: NodeID, address: String)]
         do throws(VerifyProblem) {
             try await join(master, first.address)
-            // A slave may not have heard yet of one that joined a moment ago.
+            // Get the list from the master, because a slave may not know of a node that has just joined.
             nodes = try await ask(master, .nodes).nodes
         } catch {
             throw .failed("the master, node \(master) at \(first.address): \(error.words)")
@@ -55,7 +55,7 @@ import TableChecksums
     }
 
     private func join(_ id: NodeID, _ address: String) async throws(VerifyProblem) {
-        guard !isClosed else { throw .lost("it was ended") }
+        guard !isClosed else { throw .lost("the verification was cancelled") }
         if id == context.id {
             guard let worker = verifier.lease() else { throw .busy }
             participants[id] = worker
@@ -71,7 +71,7 @@ import TableChecksums
         }
     }
 
-    /// A node takes no part any more.
+    /// Drops a node from the verification.
     package func lose(_ id: NodeID, _ why: String) {
         guard id != master, let participant = participants.removeValue(forKey: id) else { return }
         others.removeAll { $0 == id }
@@ -91,14 +91,14 @@ import TableChecksums
         rest?.give(.success(()))
     }
 
-    // MARK: Asking
+    // MARK: Requests
 
     package func ask(_ id: NodeID, _ request: VerifyRequest) async throws(VerifyProblem) -> VerifyReply {
-        guard let participant = participants[id] else { throw .lost("it is gone") }
+        guard let participant = participants[id] else { throw .lost("it is no longer connected") }
         return try await participant.ask(request)
     }
 
-    /// All at the same time.
+    /// Sends the request to all of the nodes concurrently.
     func askAll(_ nodes: [NodeID], _ request: VerifyRequest) async -> [NodeID: Result<VerifyReply, VerifyProblem>] {
         let tasks = nodes.map { id in
             (
@@ -123,11 +123,11 @@ import TableChecksums
 
     // MARK: Snapshots
 
-    /// Has every node take a snapshot at one position: the slaves are held where they are, the master takes its own behind that, and each slave goes on
-    /// to exactly there, takes its own, and is let go.
+    /// Opens a snapshot at the same position on every node. The slaves pause, the master opens its snapshot at or after their positions,
+    /// and each slave applies up to exactly that position, opens its snapshot and resumes.
     package func take() async throws(VerifyProblem) {
         _ = await askAll([master] + others, .endSnapshot)
-        // Before anybody is held: to find a position in a long binlog file takes its time.
+        // Prepare before pausing any slave, because finding a position in a large binlog file is slow.
         _ = try await ask(master, .prepare)
         var waiting = others
         for _ in 0..<Self.triesMax {
@@ -139,7 +139,7 @@ import TableChecksums
                 }
             }
             let reply = try await ask(master, .snapshot(atLeast: furthest))
-            guard let told = reply.first, let found = Position(list: told == "-" ? "" : told) else { throw .failed("the master told no position") }
+            guard let told = reply.first, let found = Position(list: told == "-" ? "" : told) else { throw .failed("the master sent no position") }
             waiting = []
             for (id, result) in await askAll(others, .snapshotAt(found.sequence)) {
                 switch result {
@@ -151,7 +151,7 @@ import TableChecksums
             position = found
             takenMs = EventLoop.nowMs()
             if waiting.isEmpty { return }
-            // One position for all: whoever has a snapshot takes another.
+            // All nodes need the same position, so those that already have a snapshot open a new one too.
             waiting = others
         }
         for id in waiting { lose(id, VerifyProblem.passed.words) }

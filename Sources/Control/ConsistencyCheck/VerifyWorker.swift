@@ -5,26 +5,26 @@ package import NodeCore
 import NodeLogging
 package import TableChecksums
 
-/// Who takes part in a verification: this node, or another one over a link.
+/// A participant in a verification: this node, or a peer reached over a link.
 @LoopActor protocol VerifyParticipant: AnyObject {
-    /// One request at a time.
+    /// Only one request may be outstanding at a time.
     func ask(_ request: VerifyRequest) async throws(VerifyProblem) -> VerifyReply
-    /// Ends its part: the snapshot goes, a slave applies again. What is under way fails.
+    /// Ends the participation: closes the snapshot, lets a slave resume applying, and fails any outstanding request.
     func close()
 }
 
-/// One node's part in a verification: definitions and rows of its own database, read over a connection of its own.
+/// This node's part in a verification. Reads definitions and rows from the local database over a dedicated connection.
 @LoopActor package final class VerifyWorker: VerifyParticipant {
-    /// A slave's hold goes by itself when the position for it does not come in this time, in milliseconds.
+    /// A paused slave resumes automatically if it does not receive the snapshot position within this time.
     private static let holdMs = 10_000
-    /// How long a slave may take to get to the snapshot's position.
+    /// The time allowed for a slave to reach the snapshot position.
     private static let catchUpMs = 60_000
     private static let shapeWaitMs = 10_000
-    /// In a longer binlog file it takes too long to find a position.
+    /// Finding a position in a larger binlog file takes too long.
     private static let binlogBytesMax = 64 << 20
     private static let definitionBytesMax = 200_000
     private static let savepoint = "SAVEPOINT verify"
-    /// Lets go of the table, so that nobody's ALTER waits for the end of the snapshot.
+    /// Releases the table's metadata lock, so that an ALTER does not wait for the snapshot to end.
     private static let releaseTable = "ROLLBACK TO SAVEPOINT verify"
 
     private let context: NodeContext
@@ -33,8 +33,8 @@ package import TableChecksums
     private var lastTable: (name: TableName, shape: TableShape)?
     private var hasSnapshot = false
     private var isClosed = false
-    /// Fails what is under way.
-    private var giveUp: (@LoopActor () -> Void)?
+    /// Fails the outstanding request.
+    private var failPendingRequest: (@LoopActor () -> Void)?
     private var wait: AppliedPosition.Wait?
 
     package init(_ context: NodeContext, _ verifier: Verifier) {
@@ -50,7 +50,7 @@ package import TableChecksums
             return VerifyReply(rows: try await query([DefinitionSQL.names(database: database, table: table, after: after)])[0].rows)
         case .shape(let name, let sequence): return try await shape(name, atLeast: sequence)
         case .hold:
-            guard let hold = verifier.host.positionHold else { throw .failed("it is no slave") }
+            guard let hold = verifier.host.positionHold else { throw .failed("it is not a slave") }
             return VerifyReply(rows: [[String(hold.begin(milliseconds: Self.holdMs))]])
         case .snapshot(let sequence): return try await snapshot(atLeast: sequence)
         case .snapshotAt(let sequence): return try await snapshot(at: sequence)
@@ -70,24 +70,24 @@ package import TableChecksums
         isClosed = true
         verifier.host.positionHold?.end()
         context.applied.cancel(wait)
-        // What it is reading nobody waits for any more.
+        // Kill a read in progress, because its result is no longer needed.
         if let connection, connection.inFlight > 0 { context.control.query("KILL CONNECTION \(connection.connectionID)") { _ in } }
         connection?.close()
         connection = nil
-        giveUp?()
-        giveUp = nil
+        failPendingRequest?()
+        failPendingRequest = nil
     }
 
     // MARK: The database
 
     private func connected() async throws(VerifyProblem) -> MariaDBConnection {
-        guard !isClosed else { throw .lost("its part was ended") }
+        guard !isClosed else { throw .lost("its part in the verification was cancelled") }
         if let connection {
             guard connection.isOpen else { throw .lost("its database closed the connection") }
             return connection
         }
         guard var target = context.administrator else { throw .lost("its database is down") }
-        // Without its binlog the session lets go of a table before the snapshot ends.
+        // With binary logging off, the session can release a table's lock before the snapshot ends.
         target.setup += ChecksumSQL.setup + ["SET SESSION sql_log_bin=0"]
         let answer = Answer<Bool>()
         MariaDBConnection.open(context.loop, target) { [self] result in
@@ -99,15 +99,15 @@ package import TableChecksums
             }
         }
         _ = try await answer.value()
-        guard let connection else { throw .lost("its part was ended") }
+        guard let connection else { throw .lost("its part in the verification was cancelled") }
         return connection
     }
 
-    /// Sends all of them at once; the first failure counts, once all are answered.
+    /// Pipelines the statements. Waits for all responses, then throws the first error, if any.
     private func query(_ statements: [String]) async throws(VerifyProblem) -> [SmallResult] {
         let connection = try await connected()
         let answer = Answer<[SmallResult]>()
-        giveUp = { answer.give(.failure(.lost("its part was ended"))) }
+        failPendingRequest = { answer.give(.failure(.lost("its part in the verification was cancelled"))) }
         var found: [SmallResult] = []
         var failure: DatabaseError?
         for (index, sql) in statements.enumerated() {
@@ -126,7 +126,7 @@ package import TableChecksums
     private static func problem(_ error: DatabaseError) -> VerifyProblem {
         if error.lostConnection { return .lost("its database: \(error)") }
         switch error.number {
-        // Redefined since the snapshot; gone; a column or a key gone; locked for a change; its tablespace or its view's tables gone.
+        // The table was altered since the snapshot, dropped or locked by DDL, or a column, key, tablespace or view's base table is missing.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .redefined(error.text)
         case 1969: return .failed("a read took longer than \(ChecksumSQL.statementSeconds) s, a whole table \(ChecksumSQL.wholeTableSeconds) s")
         default: return .failed(ServerMessage.withoutValues("\(error)"))
@@ -145,7 +145,7 @@ package import TableChecksums
 
     private func reached(_ sequence: UInt64, milliseconds: Int) async throws(VerifyProblem) {
         let answer = Answer<Bool>()
-        giveUp = { answer.give(.failure(.lost("its part was ended"))) }
+        failPendingRequest = { answer.give(.failure(.lost("its part in the verification was cancelled"))) }
         let position = Position(GTID(domain: 0, server: 0, sequence: sequence))
         wait = context.applied.wait(for: position, milliseconds: milliseconds, on: context.loop) { answer.give(.success($0)) }
         guard try await answer.value() else {
@@ -165,14 +165,14 @@ package import TableChecksums
             let values = Dictionary(status.rows.map { (($0[0] ?? "").lowercased(), $0[1] ?? "") }) { first, _ in first }
             guard let file = values["binlog_snapshot_file"], let offset = values["binlog_snapshot_position"].flatMap({ UInt64($0) }), !file.isEmpty
             else {
-                throw .failed("its database writes no binlog")
+                throw .failed("binary logging is disabled on its database")
             }
             let found = try await query(["SELECT BINLOG_GTID_POS('\(file)', \(offset))", Self.savepoint])[0]
-            // A slave may be told of a commit a moment before it shows here, and the server may look for a position a moment before it can read it.
+            // A commit can reach a slave just before it is visible here, and the server may look up a position just before it is readable.
             let position = found.first.flatMap { Position(list: $0) }
             if let position, position.sequence >= sequence { return VerifyReply(rows: [[position.description]]) }
             try await endSnapshot()
-            // Nor does it find one behind an event that is longer than max_allowed_packet has become since.
+            // The lookup also fails after an event that is larger than the current max_allowed_packet, so start a new binlog file.
             if position == nil, !isFound, !hasNewFile {
                 try await beginBinlogFile()
                 hasNewFile = true
@@ -180,12 +180,12 @@ package import TableChecksums
             isFound = position != nil
         }
         guard isFound else { throw .failed("the snapshot's position was not found in its binlog") }
-        throw .behind("its commits did not get to transaction \(sequence)")
+        throw .behind("its commits did not reach transaction \(sequence)")
     }
 
     private func snapshot(at sequence: UInt64) async throws(VerifyProblem) -> VerifyReply {
         try await endSnapshot()
-        guard let hold = verifier.host.positionHold else { throw .failed("it is no slave") }
+        guard let hold = verifier.host.positionHold else { throw .failed("it is not a slave") }
         defer {
             context.log.debug("held for a snapshot", ["ms": "\(hold.heldMs)", "at": "\(sequence)"])
             hold.end()
@@ -208,7 +208,7 @@ package import TableChecksums
 
     private func read(_ name: TableName, _ sql: (ChecksumSQL) -> String?) async throws(VerifyProblem) -> VerifyReply {
         guard hasSnapshot, let lastTable, lastTable.name == name, let statement = sql(ChecksumSQL(name, lastTable.shape)) else {
-            throw .failed("it was asked for what it can't read")
+            throw .failed("invalid read request: no open snapshot, or the table or key range does not match")
         }
         return VerifyReply(rows: try await query([statement, Self.releaseTable])[0].rows)
     }
@@ -219,7 +219,7 @@ package import TableChecksums
         do throws(VerifyProblem) {
             shape = name.table == nil ? try await database(name) : try await table(name)
         } catch .redefined {
-            // What is gone while it is asked about: there is no such table.
+            // A table that is dropped during the query is reported as missing.
             shape = nil
         }
         lastTable = shape.map { (name, $0) }
@@ -256,7 +256,7 @@ package import TableChecksums
         result.rows.first.flatMap { index < $0.count ? $0[index] : nil } ?? ""
     }
 
-    /// The first unique index whose columns order rows.
+    /// Returns the first unique index whose columns are all suitable for chunking.
     private static func key(_ rows: [[String?]], _ columns: [ColumnShape]) -> (String, [ColumnShape]) {
         let byName = Dictionary(columns.map { ($0.name, $0) }) { first, _ in first }
         var indexes: [(name: String, columns: [ColumnShape?])] = []
