@@ -98,7 +98,7 @@ extension WholeClusters {
         @Test func `the documented privileges are enough for an external master and slave`() throws {
             let cluster = try Cluster()
             defer { cluster.remove() }
-            let manual = #filePath.split(separator: "/").dropLast(3).map { "/\($0)" }.joined() + "/Docs/Operations.md"
+            let manual = #filePath.split(separator: "/").dropLast(3).map { "/\($0)" }.joined() + "/Docs/ExistingDatabases.md"
             let grants = try #require(Processes.text(ofFile: manual)).matches(of: /(?m)^GRANT [^;`]* TO ddbnode@localhost[^;]*;/).map { String($0.0) }
             try #require(grants.count == 2)
             let servers = try [1, 2].map { try ExternalServer(cluster, "db\($0)", ExternalServer.right + ["--server-id=9\($0)"]) }

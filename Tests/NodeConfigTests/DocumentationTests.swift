@@ -3,7 +3,7 @@ import Testing
 
 @testable import NodeConfig
 
-/// Holds `Docs/Configuration.md` and `node.json.example` to the list of the keys.
+/// Compares `Docs/Configuration.md` and `node.json.example` with the table of configuration keys.
 @Suite struct DocumentationTests {
     private static let root = #filePath.split(separator: "/").dropLast(3).map { "/\($0)" }.joined()
 
@@ -24,12 +24,14 @@ import Testing
         #expect(written == expected, "the table should be:\n\(expected.joined(separator: "\n"))")
     }
 
-    @Test func `the commented example of the documentation names every key`() throws {
-        let document = try text("Docs/Configuration.md")
-        let block = try #require(document.split(separator: "```jsonc\n").last?.split(separator: "```").first)
-        let (value, problems) = JSONReader.read(Array(block.utf8))
-        #expect(Set(paths(of: try #require(value))) == Set(SettingKey.all.map(\.path)))
-        #expect(problems.allSatisfy { $0.message.hasPrefix("JSON has no comments") })
+    @Test func `the examples in the documentation are strict JSON with known keys`() throws {
+        let blocks = try text("Docs/Configuration.md").split(separator: "```json\n").dropFirst()
+        try #require(!blocks.isEmpty)
+        for block in blocks {
+            let (value, problems) = JSONReader.read(Array(block.prefix { $0 != "`" }.utf8))
+            #expect(problems.isEmpty)
+            #expect(Set(paths(of: try #require(value))).isSubset(of: SettingKey.all.map(\.path)))
+        }
     }
 
     @Test func `the example has every key in the order of the list`() throws {

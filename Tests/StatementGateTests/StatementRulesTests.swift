@@ -5,7 +5,7 @@ import Testing
 struct StatementRulesTests {
     private static let file = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "../../Docs/StatementRules.md").standardized
 
-    @Test func `the documentation says what the rules do`() throws {
+    @Test func `the manual page matches the rules`() throws {
         let markdown = statementRulesMarkdown()
         if ProcessInfo.processInfo.environment["DDBNODE_WRITE_DOCS"] == "1" {
             try FileManager.default.createDirectory(at: Self.file.deletingLastPathComponent(), withIntermediateDirectories: true)

@@ -2,16 +2,16 @@ import Foundation
 import Testing
 import TextProtocol
 
-/// `Docs/ClientProtocol.md` says what the code does: its tables are the code's.
+/// Compares the tables in `Docs/TextProtocol.md` and `Docs/Commands.md` with the code.
 @Suite struct DocumentationTests {
     @Test func `every error code is in the documentation, and no other`() throws {
         #expect(
-            try table(headed: "| code | SQLSTATE | meaning |")
+            try table(headed: "| code | SQLSTATE | meaning |", in: "TextProtocol.md")
                 == ProtocolErrorCode.allCases.map { "| `\($0.rawValue)` | `\($0.state)` | \($0.meaning) |" })
     }
 
-    @Test func `every command is in the documentation, as help tells it`() throws {
-        let rows = try table(headed: "| command | what | reply |")
+    @Test func `every command is in the documentation, with its help text`() throws {
+        let rows = try table(headed: "| command | description | reply |", in: "Commands.md")
         #expect(rows.count == CommandHelp.all.count)
         for (row, command) in zip(rows, CommandHelp.all) {
             #expect(row.hasPrefix("| `\(command.usage.replacing("|", with: "\\|"))` | \(command.what) | "))
@@ -19,7 +19,7 @@ import TextProtocol
     }
 
     @Test func `every column type is in the documentation`() throws {
-        let document = try document()
+        let document = try document("TextProtocol.md")
         #expect(ColumnType.allCases.allSatisfy { document.contains("`\($0.rawValue)`") })
     }
 
@@ -28,14 +28,14 @@ import TextProtocol
     }
 }
 
-/// The rows below the header and its rule.
-private func table(headed header: String) throws -> [String] {
-    let lines = try document().split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
+/// Returns the body rows of the table with this header.
+private func table(headed header: String, in page: String) throws -> [String] {
+    let lines = try document(page).split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     let start = try #require(lines.firstIndex(of: header))
     return Array(lines[(start + 2)...].prefix { $0.hasPrefix("|") })
 }
 
-private func document() throws -> String {
+private func document(_ page: String) throws -> String {
     let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-    return try String(contentsOf: root.appendingPathComponent("Docs/ClientProtocol.md"), encoding: .utf8)
+    return try String(contentsOf: root.appendingPathComponent("Docs/\(page)"), encoding: .utf8)
 }

@@ -22,7 +22,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: critical}
-            exp_annotations: {summary: "No node of this cluster takes writes."}
+            exp_annotations: {summary: "No node of this cluster accepts writes."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_failures_tolerated{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -33,7 +33,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: warning}
-            exp_annotations: {summary: "One more failure and writes stop."}
+            exp_annotations: {summary: "One more node failure stops writes."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_member_up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -43,7 +43,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The master hears nothing of this member."}
+            exp_annotations: {summary: "The master cannot reach this member."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_last_failover_timestamp_seconds{job="ddbnode",instance="a"}', values: 0+0x120 880+0x60}
@@ -53,7 +53,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "This node took over from a master that failed; /history tells why."}
+            exp_annotations: {summary: "This node replaced a failed master; /history shows the cause."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_database_up{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -73,7 +73,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The node's database died; see mariadb.log in its data folder."}
+            exp_annotations: {summary: "The node's database crashed; see mariadb.log in its data directory."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_replication_lag_seconds{job="ddbnode",instance="a"}', values: 9+0x120 11+0x60}
@@ -97,7 +97,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The slave answers reads, and has not caught up since its start: its lag is not known."}
+            exp_annotations: {summary: "The slave serves reads but has not caught up since it started, so its lag is unknown."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_serving{job="ddbnode",instance="a"}', values: 1+0x120 0+0x60}
@@ -109,7 +109,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The node runs, and serves no clients; the last row of .status tells why."}
+            exp_annotations: {summary: "The node is running but serves no clients; health in .status gives the reason."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_apply_failed{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -119,7 +119,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: critical}
-            exp_annotations: {summary: "The slave's database can't apply a transaction; .status tells which."}
+            exp_annotations: {summary: "The slave's database cannot apply a transaction; applier in .status shows the error."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_data_differs{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -129,7 +129,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: critical}
-            exp_annotations: {summary: "A verification found nodes that differ; .status tells where."}
+            exp_annotations: {summary: "A verification found nodes that differ; health in .status names the tables."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_snapshot_in_progress{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -139,7 +139,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: info}
-            exp_annotations: {summary: "The node is being built from a snapshot."}
+            exp_annotations: {summary: "The node is being rebuilt from a snapshot."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_failover_paused{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -149,7 +149,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, severity: info}
-            exp_annotations: {summary: "Automatic failover is paused; .resume ends that."}
+            exp_annotations: {summary: "Automatic failover is paused; run .resume to enable it."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_journal_bytes{job="ddbnode",instance="a"}', values: 79+0x120 81+0x60}
@@ -160,7 +160,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The slave's journal is nearly full; then it stops receiving."}
+            exp_annotations: {summary: "The slave's journal is nearly full; at the limit the slave stops receiving."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_sessions{job="ddbnode",instance="a"}', values: 89+0x120 91+0x60}
@@ -171,7 +171,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "Clients will soon be turned away (limits.connectionsMax)."}
+            exp_annotations: {summary: "The number of clients is close to limits.connectionsMax."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_pool_waiting{job="ddbnode",instance="a"}', values: 0+0x120 3+0x60}
@@ -181,7 +181,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "Statements wait for database connections; .sessions tells who holds them."}
+            exp_annotations: {summary: "Statements wait for database connections; .sessions shows which sessions hold them."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_tls_expiry_timestamp_seconds{job="ddbnode",instance="a"}', values: 2700000+0x120 2500000+0x60}
@@ -191,7 +191,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "The certificate that clients see ends within 30 days."}
+            exp_annotations: {summary: "The node's TLS certificate expires within 30 days."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_event_command_failures_total{job="ddbnode",instance="a"}', values: 0+0x120 1+1x60}
@@ -201,7 +201,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
-            exp_annotations: {summary: "events.command fails; see events.log in the data folder."}
+            exp_annotations: {summary: "events.command fails; see events.log in the data directory."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_needs_attention{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
@@ -211,7 +211,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: info}
-            exp_annotations: {summary: "The last row of .status names something to look at."}
+            exp_annotations: {summary: "The health field of .status reports a problem."}
   - interval: 5s
     input_series:
       - {series: 'ddbnode_disk_low{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}

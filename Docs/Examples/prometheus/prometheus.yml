@@ -1,4 +1,4 @@
-# For the quick start's cluster: prometheus --config.file Docs/Examples/prometheus/prometheus.yml
+# Scrapes the local cluster: prometheus --config.file Docs/Examples/prometheus/prometheus.yml
 global:
   scrape_interval: 5s
   evaluation_interval: 5s

@@ -1,6 +1,6 @@
-/// The errors of the node itself: the words that stand where MariaDB's own errors carry a number.
+/// The error codes of the node itself, which appear where MariaDB's errors have a number.
 ///
-/// `Docs/ClientProtocol.md` lists them from this table.
+/// A test compares the table in `Docs/TextProtocol.md` with this list.
 package enum ProtocolErrorCode: String, CaseIterable, Sendable {
     case lineTooLong = "LINE-TOO-LONG"
     case badRequest = "BAD-REQUEST"
@@ -39,7 +39,7 @@ package enum ProtocolErrorCode: String, CaseIterable, Sendable {
     case verifyFailed = "VERIFY-FAILED"
     case shuttingDown = "SHUTTING-DOWN"
 
-    /// The SQLSTATE that goes with the code: five characters, MariaDB's own where it has the same error.
+    /// The five-character SQLSTATE. It matches MariaDB's where MariaDB has an equivalent error.
     package var state: String {
         switch self {
         case .lineTooLong, .badRequest, .unknownCommand, .unknownNode: "42000"
@@ -61,46 +61,45 @@ package enum ProtocolErrorCode: String, CaseIterable, Sendable {
         }
     }
 
-    /// What it means, in one line.
+    /// The one-line description in the manual.
     package var meaning: String {
         switch self {
-        case .lineTooLong: "the request is longer than `limits.lineBytes`; it was skipped and the connection goes on"
-        case .badRequest: "the request is not of the protocol's form; the message tells the right one"
-        case .unknownCommand: "no command has this name; `.help` lists them"
-        case .memoryLimit:
-            "what all clients send takes all the memory that it may; the request was skipped; try again later"
-        case .tooManyConnections: "the node serves as many connections as `limits` allows; the connection is closed"
-        case .idleTimeout: "no request came for the time `limits` allows; the connection is closed"
-        case .auth: "user or password is wrong, on this node or, for what is forwarded, on the master"
-        case .authRequired: "this node asks for `.auth <user> <password>` before anything else"
-        case .waitTimeout: "the position was not applied within the time given to `.wait`"
-        case .staleRead: "the slave has not yet applied this session's own write; read again, or read on the master"
-        case .dropRefused: "a slave may not drop; send the statement to the master"
-        case .databaseRefused: "a slave may not create, alter or drop a database; send the statement to the master"
-        case .adminRefused: "a slave does not change accounts or administer the server, the master does; or the account lacks the right to"
-        case .nodeOwned: "the statement would break replication; the node alone does what it asks"
-        case .filesRefused: "the statement reads or writes the server's files, which the configuration does not allow"
-        case .multiRefused: "more than one statement in a request; send them one a request"
-        case .unknownStatement: "the node cannot tell what the statement does, so it does not run it"
-        case .notRepeatable: "the statement would not do the same on every node; the message says what to write instead"
-        case .dynamicRefused: "a slave does not run SQL whose text it cannot see; send the statement to the master"
-        case .variableRefused: "a `READ ONLY` transaction on a slave may not assign user variables; assign them before it"
-        case .notReady: "the node is starting or changing its role; try again shortly"
-        case .removed: "this node was removed from its cluster and serves no data; the message tells how it joins again"
-        case .noQuorum: "too few nodes hold the write, so nobody sees it yet: refused at once, or not known after `replication.ackTimeoutMs`"
-        case .idCommitted: "the transaction of this id is committed already; `ROLLBACK` ends the one that was begun to repeat it"
-        case .idOpen: "a transaction of this id is open, or waits for enough nodes; `.outcome` tells when it is through"
-        case .idGone: "the transaction of this id was rolled back or never begun, and nothing of it is run; send `ROLLBACK`, then begin it again"
-        case .notMaster: "only the master does this; the message tells where it is"
-        case .unknownNode: "the cluster has no node of this id, or it is the master itself; `.nodes` lists them"
-        case .masterUnreachable: "the slave cannot reach the master to forward this; nothing was run"
-        case .databaseDown: "the node's own MariaDB does not answer; the node starts it again"
-        case .poolExhausted: "no database connection became free in time"
-        case .diagnosticsGone: "the last statement's warnings, counts or `@@last_gtid` are gone, since its database connection serves others now"
-        case .connectionLost: "the connection to the database or the master broke, and the session's state there is lost; the message tells more"
-        case .verifyRunning: "this node drives a verification already; `.status` tells how far it is"
-        case .verifyFailed: "nothing could be compared; the message tells why"
-        case .shuttingDown: "the node is stopping; connect to another one"
+        case .lineTooLong: "The request exceeds `limits.lineBytes`. It was skipped, and the connection stays open."
+        case .badRequest: "The request is malformed or not allowed here. The message gives the correct form."
+        case .unknownCommand: "No command has this name. `.help` lists the commands."
+        case .memoryLimit: "Pending requests have reached `limits.allRequestBytes`. The request was skipped; retry later."
+        case .tooManyConnections: "The node has reached its connection limit, and closes the connection."
+        case .idleTimeout: "The client was idle or did not log in in time. The node closes the connection."
+        case .auth: "The user or password is wrong, on this node or, for a forwarded statement, on the master."
+        case .authRequired: "The client must first send `.auth <user> <password>`."
+        case .waitTimeout: "The position was not applied within the timeout of `.wait`."
+        case .staleRead: "The slave is too far behind for the session's read consistency. Retry, or read on the master."
+        case .dropRefused: "A slave does not run `DROP`. Send the statement to the master."
+        case .databaseRefused: "A slave does not create, alter or drop databases. Send the statement to the master."
+        case .adminRefused: "A slave does not administer accounts or the server, or the account lacks the required privilege."
+        case .nodeOwned: "The statement would break replication, or change something that the node manages."
+        case .filesRefused: "The statement accesses server files, which the configuration does not allow."
+        case .multiRefused: "The request contains several statements. Send them one at a time."
+        case .unknownStatement: "The node cannot classify the statement, so it does not run it."
+        case .dynamicRefused: "A slave does not run dynamic SQL whose text it cannot inspect. Send the statement to the master."
+        case .notRepeatable: "The statement is nondeterministic across nodes. The message names an alternative."
+        case .variableRefused: "A `READ ONLY` transaction on a slave cannot assign user variables. Assign them before it begins."
+        case .notReady: "The node is starting or changing its role. Retry shortly."
+        case .removed: "This node was removed from its cluster and serves no data. The message explains how it can rejoin."
+        case .noQuorum: "Too few nodes are reachable. The request was refused, or its outcome is unknown after `replication.ackTimeoutMs`."
+        case .idCommitted: "The transaction with this ID is already committed. Send `ROLLBACK` to end the repeated attempt."
+        case .idOpen: "A transaction with this ID is open or waits for the quorum. Poll it with `.outcome`."
+        case .idGone: "The transaction with this ID was rolled back or never began. Send `ROLLBACK`, then retry it."
+        case .notMaster: "Only the master runs this request. The message gives its address."
+        case .unknownNode: "The cluster has no node with this ID, or that node is the master. `.nodes` lists the nodes."
+        case .masterUnreachable: "The slave cannot reach the master to forward the request. Nothing was run."
+        case .databaseDown: "The node's MariaDB server does not answer. The node restarts it."
+        case .poolExhausted: "No database connection became free in time."
+        case .diagnosticsGone: "The previous statement's warnings, counts or `@@last_gtid` are lost, because its connection was reused."
+        case .connectionLost: "The connection to the database or the master broke, and the session state on it is lost."
+        case .verifyRunning: "This node is already running a verification. `.status` shows its progress."
+        case .verifyFailed: "Nothing could be compared. The message gives the reason."
+        case .shuttingDown: "The node is shutting down. Connect to another node."
         }
     }
 }

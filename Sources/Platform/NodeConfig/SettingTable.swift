@@ -1,7 +1,7 @@
 import ClusterModel
 
 extension SettingKey {
-    /// Every key, in the order of the documentation.
+    /// All configuration keys, in the order of `Docs/Configuration.md`.
     package static let all = node + database + clients + nodes + failover + operation
 
     private static let dayMs = 86_400_000
@@ -10,249 +10,249 @@ extension SettingKey {
 
     private static let node = [
         SettingKey(
-            "role", \.role, .choice, flag: FlagName("--role", \.role), fallback: "none: must be given",
-            "Takes writes, follows the master, or holds no data and only votes."),
+            "role", \.role, .choice, flag: FlagName("--role", \.role), fallback: "none: required",
+            "The role at the first start: a master accepts writes, a slave follows it, and a witness only votes."),
         SettingKey(
-            "id", \.id, ValueForm.nodeID.orNone(), flag: FlagName("--id", \.id), fallback: "1 for a master; others are given one by the master",
-            "The node's number in the cluster, its own for good."),
+            "id", \.id, ValueForm.nodeID.orNone(), flag: FlagName("--id", \.id), fallback: "1 for a master; the master assigns the others",
+            "The node's permanent ID in the cluster."),
         SettingKey(
             "listen", \.listen, anyAddress.orNone(), flag: FlagName("--listen", \.listen),
-            fallback: "127.0.0.1:7001; for a slave or witness the first free port after 7001", "Where clients and other nodes connect."),
+            fallback: "127.0.0.1:7001; for a slave or witness the first free port after 7001",
+            "The address of the node port, for other nodes and text clients."),
         SettingKey(
-            "advertise", \.advertise, address.orNone(), fallback: "what `listen` says",
-            "What others are told to connect to; must be given when `listen` is 0.0.0.0 or [::]."),
+            "advertise", \.advertise, address.orNone(), fallback: "the value of `listen`",
+            "The address that other nodes connect to. It is required if `listen` is 0.0.0.0 or [::]."),
         SettingKey(
             "mysql.listen", \.mysql.listen, .listening, flag: FlagName("--mysql-listen", \.mysqlListen),
             fallback: "127.0.0.1, at the node's port + 100",
-            "Where drivers and the `mariadb` client connect: an address, or a list of them; beyond this machine only with `authentication` `accounts`."
-        ),
+            "The addresses of the MySQL port, for drivers. An address beyond loopback requires `authentication` `accounts`."),
         SettingKey(
             "mysql.socket", \.mysql.socket, ValueForm.text("a path of 1 to 107 bytes", where: isSocketPath).orNone(),
-            "A Unix socket for them, which any user of this machine may open."),
+            "A Unix socket for drivers, which any local user may open."),
         SettingKey(
-            "mysql.advertise", \.mysql.advertise, address.orNone(), fallback: "the first of `mysql.listen`", "What drivers are told to connect to."),
+            "mysql.advertise", \.mysql.advertise, address.orNone(), fallback: "the first of `mysql.listen`",
+            "The address that is advertised to drivers."),
         SettingKey(
             "mysql.multiStatements", \.mysql.multiStatements, .flag, reloadable: true,
-            "Whether a driver that asks for it may send several statements in one request."),
+            "Whether a driver may enable multi-statement requests."),
         SettingKey(
             "http.listen", \.http.listen, .listening, flag: FlagName("--http-listen", \.httpListen), fallback: "127.0.0.1, at the node's port + 200",
-            "Where load balancers, Prometheus and browsers connect: probes, metrics, the dashboard."),
+            "The addresses of the HTTP port, for probes, metrics and the dashboard."),
         SettingKey(
             "http.tags", \.http.tags, .tags, reloadable: true,
-            "Labels of this node, such as `{\"dc\": \"east\"}`; the probe `/replica?tag_dc=east` passes only on nodes that have the label."),
+            "Labels of this node, such as `{\"dc\": \"east\"}`. The probe `/replica?tag_dc=east` passes only on nodes with that label."),
         SettingKey(
             "master", \.master, address.orNone(), flag: FlagName("--master", \.master),
-            "The master to follow: for a slave or a witness, and only for those."),
+            "The address at which a slave or witness joins the cluster. It is not allowed for a master."),
         SettingKey(
             "data", \.data, ValueForm.path.orNone(), flag: FlagName("--data", \.data), fallback: "./ddbnode-data/node-<port>",
-            "The node's folder: its private database, its journal, its state."),
+            "The data directory, which holds the private database, the journal and the node's state."),
         SettingKey(
             "cluster.name", \.cluster.name, .text("1 to 64 letters, digits, _, . or -", where: isClusterName),
-            "Nodes of another cluster name are refused."),
+            "The cluster's name. Nodes with another name are refused."),
         SettingKey(
             "cluster.secret", \.cluster.secret, ValueForm.secret(16...Secret.bytesMax).orNone(), reloadable: true,
-            "What the nodes prove to each other that they know; must be given (or `cluster.secretFile`) to listen beyond this machine."),
+            "The shared secret that authenticates nodes. This key or `cluster.secretFile` is required to listen beyond loopback."),
         SettingKey(
             "cluster.secretFile", \.cluster.secretFile, ValueForm.path.orNone(), reloadable: true,
-            fallback: "none; with `authentication` `accounts` `~/.ddbnode/secret`, made at the first start",
-            "A file with the secret, which only its owner may open; instead of `cluster.secret`."),
+            fallback: "none; with `authentication` `accounts`, `~/.ddbnode/secret`, created at the first start",
+            "A file with the secret, accessible only to its owner. It replaces `cluster.secret`."),
         SettingKey(
             "cluster.formerSecretFile", \.cluster.formerSecretFile, ValueForm.secretInFile.orNone(), reloadable: true,
-            "A file with the secret that other nodes may still have, while it is being changed."),
+            "A file with the previous secret, which is still accepted during a rotation."),
         SettingKey(
             "tls.nodes", \.tls.nodes, .choice,
-            "Where nodes have a secret they encrypt what they say to each other. `require`: all must; `prefer`: nodes that connect without TLS are let in too."
-        ),
+            "Nodes with a secret encrypt their traffic. `require` refuses nodes that connect without TLS, and `prefer` accepts them."),
         SettingKey(
             "tls.clients", \.tls.clients, .choice, reloadable: true,
-            "`prefer`: clients may ask for TLS, at every port. `require`: who comes without is refused, except by a Unix socket. `off`: nobody gets it."
-        ),
+            "`prefer` offers TLS on every port. `require` refuses clients without TLS, except on Unix sockets. `off` disables it."),
         SettingKey(
             "tls.certificate", \.tls.certificate, ValueForm.path.orNone(), reloadable: true,
-            fallback: "`certificate.pem` in `data`, made at the first start",
-            "What clients see: a PEM file with the node's certificate first, then those that vouch for it."),
+            fallback: "`certificate.pem` in `data`, created at the first start",
+            "A PEM file with the certificate that the node presents to clients, followed by its chain."),
         SettingKey(
-            "tls.key", \.tls.key, ValueForm.path.orNone(), reloadable: true, fallback: "the key of the node's own certificate",
-            "The key that goes with `tls.certificate`, a PEM file that not everybody may read."),
+            "tls.key", \.tls.key, ValueForm.path.orNone(), reloadable: true, fallback: "the key of the self-signed certificate",
+            "A PEM file with the private key of `tls.certificate`. It must not be world-readable."),
         SettingKey(
             "tls.authorities", \.tls.authorities, ValueForm.path.orNone(), reloadable: true,
-            "Certificates that vouch for those of clients, a PEM file; for accounts with `REQUIRE X509`, `ISSUER` or `SUBJECT`."),
+            "A PEM file with the CAs of client certificates, for accounts with `REQUIRE X509`, `ISSUER` or `SUBJECT`."),
         SettingKey(
             "tls.revocations", \.tls.revocations, ValueForm.path.orNone(), reloadable: true,
-            "Lists of the certificates that were taken back, one of each authority up to the root, a PEM file."),
+            "A PEM file with certificate revocation lists, one for each CA up to the root."),
         SettingKey(
             "tls.operators", \.tls.operators, .names, reloadable: true,
-            "Who shows a certificate with one of these names (CN) is an operator on the text and HTTP ports, and needs no account."),
-        SettingKey("tls.version", \.tls.version, .choice, reloadable: true, "The oldest that clients may use."),
+            "Common names (CN) of client certificates that grant operator access on the node and HTTP ports, without an account."),
+        SettingKey("tls.version", \.tls.version, .choice, reloadable: true, "The oldest TLS version that clients may use."),
         SettingKey(
             "tls.ciphers", \.tls.ciphers, ValueForm.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).orNone(),
-            reloadable: true, fallback: "those that are not weak",
-            "What clients may use, by OpenSSL's names with `:` between them: of TLS 1.3 (`TLS_…`), of 1.2, or both; where none of one is named, its usual ones stay. The nodes' own, `TLS_AES_128_GCM_SHA256`, always does."
-        ),
+            reloadable: true, fallback: "all but weak ciphers",
+            "The ciphers for clients, as OpenSSL names separated by `:`. TLS 1.2 or 1.3 keeps its defaults if none of its ciphers is named. "
+                + "`TLS_AES_128_GCM_SHA256`, which the nodes use, is always enabled."),
         SettingKey(
             "tls.groups", \.tls.groups, ValueForm.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).orNone(),
-            reloadable: true, fallback: "those of the system",
-            "For the key exchange, by OpenSSL's names with `:` between them, as `X25519:P-256`. Other nodes' systems must allow one of them."),
+            reloadable: true, fallback: "the system's",
+            "The key exchange groups, as OpenSSL names such as `X25519:P-256`. The other nodes' systems must allow one of them."),
         SettingKey(
             "authentication", \.authentication, .choice,
-            "`none`: whoever can connect runs SQL as the node's client account. `accounts`: `.auth user password` against MariaDB's accounts comes first."
-        ),
+            "With `none`, every client runs SQL as one shared account. With `accounts`, clients log in to MariaDB accounts."),
     ]
 
     private static let database = [
         SettingKey(
             "database.mode", \.database.mode, .choice,
-            "`private`: the node creates and runs a MariaDB of its own under `data`. `external`: it uses one that is there already."),
+            "With `private`, the node creates and supervises its own MariaDB in `data`. With `external`, it uses an existing server."),
         SettingKey(
-            "database.program", \.database.program, ValueForm.path.orNone(), fallback: "looked for in the usual places",
-            "mariadbd, for a private database."),
+            "database.program", \.database.program, ValueForm.path.orNone(), fallback: "searched in the standard locations",
+            "The path of mariadbd, for a private database."),
         SettingKey(
-            "database.installProgram", \.database.installProgram, ValueForm.path.orNone(), fallback: "looked for in the usual places",
-            "mariadb-install-db, for a private database."),
+            "database.installProgram", \.database.installProgram, ValueForm.path.orNone(), fallback: "searched in the standard locations",
+            "The path of mariadb-install-db, for a private database."),
         SettingKey(
             "database.options", \.database.options, .databaseOptions,
-            "Further mariadbd options for a private database, such as `{\"innodb_buffer_pool_size\": \"1G\"}`; see [server options](#server-options)."
-        ),
+            "Additional [server options](#server-options) for a private database, such as `{\"innodb_buffer_pool_size\": \"1G\"}`."),
         SettingKey(
             "database.socket", \.database.socket, ValueForm.text("a path of 1 to 107 bytes", where: isSocketPath).orNone(),
             "The Unix socket of an external database."),
         SettingKey(
             "database.host", \.database.host, ValueForm.text("a host name or address", where: isHost).orNone(),
-            "The host of an external database, instead of its socket."),
+            "The host of an external database, as an alternative to its socket."),
         SettingKey("database.port", \.database.port, .whole(1...65535), "The port of an external database."),
         SettingKey(
             "database.user", \.database.user, ValueForm.text("a text of 1 to 128 bytes", where: { (1...128).contains($0.utf8.count) }).orNone(),
-            "The account the node works as in an external database, where it must be given."),
+            "The node's account in an external database. It is required in that mode."),
         SettingKey(
-            "database.password", \.database.password, ValueForm.secret(1...Secret.bytesMax).orNone(), "That account's password."),
+            "database.password", \.database.password, ValueForm.secret(1...Secret.bytesMax).orNone(), "The password of `database.user`."),
         SettingKey(
             "database.passwordFile", \.database.passwordFile, ValueForm.path.orNone(),
-            "A file with the password, which only its owner may open; instead of `database.password`."),
+            "A file with the password, accessible only to its owner. It replaces `database.password`."),
     ]
 
     private static let clients = [
         SettingKey(
-            "loops", \.loops, ValueForm.whole(1...256).orNone(), fallback: "one for every core but one, one at least",
-            "Event loops that serve clients, each on a thread of its own; replication, elections and operators have another."),
+            "loops", \.loops, ValueForm.whole(1...256).orNone(), fallback: "the number of cores minus one, at least 1",
+            "The number of threads that serve clients. Replication, elections and operators use one more."),
         SettingKey(
-            "pool.connectionsMax", \.pool.connectionsMax, .whole(1...10_000), reloadable: true, "Database connections for clients' statements."),
-        SettingKey("pool.idleMs", \.pool.idleMs, .whole(1000...dayMs), reloadable: true, "An unused database connection is closed after this."),
-        SettingKey("limits.connectionsMax", \.limits.connectionsMax, .whole(1...1_000_000), reloadable: true, "Clients connected at a time."),
+            "pool.connectionsMax", \.pool.connectionsMax, .whole(1...10_000), reloadable: true,
+            "The maximum number of database connections for clients' statements."),
+        SettingKey(
+            "pool.idleMs", \.pool.idleMs, .whole(1000...dayMs), reloadable: true, "The time after which an unused database connection is closed."),
+        SettingKey(
+            "limits.connectionsMax", \.limits.connectionsMax, .whole(1...1_000_000), reloadable: true, "The maximum number of connected clients."),
         SettingKey(
             "limits.lineBytes", \.limits.lineBytes, .whole(1024...1 << 30), reloadable: true,
-            fallback: "16777216, or `max_allowed_packet` in `database.options` if that is larger", "The longest request."),
+            fallback: "16777216, or `max_allowed_packet` in `database.options` if that is larger", "The maximum size of a request."),
         SettingKey(
             "limits.pipelinedRequests", \.limits.pipelinedRequests, .whole(1...65_536), reloadable: true,
-            "Requests a client may send ahead of their replies; the node reads no further until some are answered."),
+            "The maximum number of unanswered requests of one client. At the limit, the node stops reading from that client."),
         SettingKey(
             "limits.idleMs", \.limits.idleMs, .whole(0...dayMs), reloadable: true,
-            "A client that sends nothing for so long is disconnected; 0: never."),
+            "The time after which an idle client is disconnected; 0 disables the timeout."),
         SettingKey(
             "limits.statementMs", \.limits.statementMs, .whole(0...dayMs), reloadable: true,
-            "A statement is stopped after this, unless its session sets `max_statement_time` itself; 0: never."),
+            "The statement timeout, unless the session sets `max_statement_time`; 0 disables it."),
         SettingKey(
             "limits.outputBufferBytes", \.limits.outputBufferBytes, .whole(64 << 10...1 << 30), reloadable: true,
-            "Replies held for a client that doesn't read them; beyond it the node stops reading from the database."),
+            "The maximum unread reply data of one client. At the limit, the node stops reading from the database."),
         SettingKey(
             "limits.allRequestBytes", \.limits.allRequestBytes, .whole(1 << 20...1 << 40), reloadable: true,
-            "Requests of all clients together, until they are answered; one that goes beyond is refused."),
+            "The memory for the unanswered requests of all clients. A request that exceeds it is refused."),
         SettingKey(
             "limits.allOutputBytes", \.limits.allOutputBytes, .whole(1 << 20...1 << 40), reloadable: true,
-            "Replies held for all clients together that don't read them; beyond it each is held little."),
+            "The memory for the unread replies of all clients. Beyond it, each client gets only a small buffer."),
         SettingKey(
             "limits.diskFreeBytesMin", \.limits.diskFreeBytesMin, ValueForm.whole(0...1 << 50).orNone(), reloadable: true,
-            fallback: "a tenth of the disk, at most 10 GiB", "`health` warns when the disk of `data` has less free space than this; 0: never."),
+            fallback: "a tenth of the disk, at most 10 GiB",
+            "`health` warns when the disk of `data` has less free space than this; 0 disables the warning."),
         SettingKey(
             "session.readYourWritesMs", \.session.readYourWritesMs, .whole(0...600_000), reloadable: true,
             "How long a read on a slave waits for the session's own forwarded writes."),
         SettingKey(
-            "session.multiStatements", \.session.multiStatements, .flag, reloadable: true, "Whether a request may hold several statements."),
+            "session.multiStatements", \.session.multiStatements, .flag, reloadable: true,
+            "Whether a request of the text protocol may contain several statements."),
         SettingKey(
             "session.files", \.session.files, .flag, reloadable: true,
-            "Whether statements may read and write files of the server (`LOAD DATA INFILE`, `INTO OUTFILE`); on a master only."),
+            "Whether statements may read and write server files (`LOAD DATA INFILE`, `INTO OUTFILE`). It is allowed on a master only."),
     ]
 
     private static let nodes = [
         SettingKey(
-            "replication.acks", \.replication.acks, .acks, fallback: "\"majority\" in a cluster of three nodes or more, else 0",
-            "Slaves that must hold a commit on disk before anybody sees it and its client hears of it; `\"majority\"`: so many that with the master they are more than half of the nodes."
-        ),
+            "replication.acks", \.replication.acks, .acks, fallback: "\"majority\" with three or more nodes, otherwise 0",
+            "The number of slaves that must store a commit on disk before it is visible and acknowledged. `\"majority\"` counts the master too."),
         SettingKey(
             "replication.ackTimeoutMs", \.replication.ackTimeoutMs, .whole(100...600_000), reloadable: true,
-            "A client whose write is not on enough nodes after this is told `NO-QUORUM`; the write goes on waiting."),
+            "How long a client waits for the quorum before it receives `NO-QUORUM`. The commit itself keeps waiting."),
         SettingKey(
             "replication.heartbeatMs", \.replication.heartbeatMs, .whole(100...60_000), reloadable: true,
-            "Nodes that have nothing else to say to each other say so this often."),
+            "The longest interval between heartbeats."),
         SettingKey(
             "replication.peerTimeoutMs", \.replication.peerTimeoutMs, .whole(500...600_000), reloadable: true,
-            "A node not heard of for so long counts as gone; more than twice `replication.heartbeatMs`."),
+            "The time after which a silent node is disconnected. It must exceed twice `replication.heartbeatMs`."),
         SettingKey(
             "replication.journalSegmentBytes", \.replication.journalSegmentBytes, .whole(1 << 20...1 << 30),
-            "A slave's journal goes on in a new file at this size."),
+            "The size at which a slave starts a new journal file."),
         SettingKey(
             "replication.journalBytesMax", \.replication.journalBytesMax, .whole(16 << 20...1 << 50), reloadable: true,
-            "A slave whose journal is this long stops receiving until its database has caught up; at least twice `replication.journalSegmentBytes`."),
+            "The journal size at which a slave stops receiving until its database catches up. It must be at least twice "
+                + "`replication.journalSegmentBytes`."),
         SettingKey(
             "replication.sendBufferBytes", \.replication.sendBufferBytes, .whole(64 << 10...1 << 30), reloadable: true,
-            "What a master sends at most ahead of what a slave has taken; the rest is read from the binlog later."),
+            "The maximum data in flight from the master to one slave. The rest is read from the binlog later."),
         SettingKey(
             "replication.binlogBytesMax", \.replication.binlogBytesMax, .whole(1 << 20...1 << 50), reloadable: true,
-            "A private database's binlog is kept for nodes that are away up to this size; a node that needs more then takes a snapshot."),
+            "The maximum binlog size that a private database retains for unreachable nodes. A node that needs more takes a snapshot."),
         SettingKey(
             "replication.binlogKeepMs", \.replication.binlogKeepMs, .whole(0...365 * dayMs), reloadable: true,
-            "How long a file of the binlog is kept at least, though every node has it."),
+            "How long a binlog file is retained even though every node has received it."),
         SettingKey(
             "replication.compression", \.replication.compression, .flag, reloadable: true,
-            "Whether a master compresses what it sends to slaves (zlib, fastest level): for links slower than the 30 MB/s or so that a core compresses. Events of more than 256 KiB go as they are."
-        ),
+            "Whether the master compresses events of up to 256 KiB for its slaves (zlib, fastest level). It helps on slow links and costs CPU."),
         SettingKey(
             "replication.snapshotAfterTransactions", \.replication.snapshotAfterTransactions, .whole(0...1 << 53), reloadable: true,
-            "A slave that has nothing yet replays its master's binlog when that has up to so many transactions; beyond it, it takes a copy of another slave's or the master's database."
-        ),
+            "An empty slave replays at most this many transactions of the master's binlog. Beyond that, it takes a snapshot."),
     ]
 
     private static let failover = [
         SettingKey(
             "failover.mode", \.failover.mode, .choice, reloadable: true,
-            "Whether this node may become master by itself when enough nodes miss theirs; with `manual` an operator says `.promote`."),
+            "Whether this node may campaign when the master fails. With `manual`, an operator runs `.promote`."),
         SettingKey(
             "failover.electionTimeoutMs", \.failover.electionTimeoutMs, .whole(200...600_000),
-            "A master that is silent for so long is missed, and one that hears no majority for so long stops serving; the same on all nodes."),
+            "The silence after which slaves start an election and a master without a majority steps down. It must be equal on all nodes."),
         SettingKey(
             "failover.clientWaitMs", \.failover.clientWaitMs, .whole(0...600_000), reloadable: true,
-            "How long a statement that needs a master waits while there is none, before it is refused."),
+            "How long a statement that needs a master waits for one before it is refused."),
         SettingKey(
             "failover.mayLoseWrites", \.failover.mayLoseWrites, .flag, reloadable: true,
-            "Lets nodes choose a master by themselves though `replication.acks` is so low that acknowledged writes can be lost by it."),
+            "Whether failover is automatic even if `replication.acks` is too low to protect acknowledged writes."),
         SettingKey(
             "failover.databaseTimeoutMs", \.failover.databaseTimeoutMs, .whole(0...600_000), reloadable: true,
-            "A master whose database does not answer even the smallest question for so long hands over to a slave; 0: never."),
+            "A master hands over to a slave when its database does not answer a trivial query for this long; 0 disables the check."),
     ]
 
     private static let operation = [
         SettingKey(
             "outcomes.keepMs", \.outcomes.keepMs, .whole(1000...365 * dayMs), reloadable: true,
-            "How long a master keeps the ids of transactions that are committed; an id that comes again later counts as new."),
+            "How long the IDs of committed transactions are retained. An ID that is reused later counts as new."),
         SettingKey(
             "verify.snapshotMs", \.verify.snapshotMs, .whole(100...3_600_000), reloadable: true,
-            "A verification that this node drives goes on in a new snapshot of all nodes after this; an open snapshot keeps the databases from clearing up."
-        ),
+            "How long a verification uses one read view before it opens a new one. An open read view delays InnoDB's purge."),
         SettingKey(
-            "shutdown.drainMs", \.shutdown.drainMs, .whole(0...600_000), reloadable: true, "How long running statements are waited for at the end."),
+            "shutdown.drainMs", \.shutdown.drainMs, .whole(0...600_000), reloadable: true, "How long a shutdown waits for running statements."),
         SettingKey(
             "log.level", \.log.level, .choice, reloadable: true, flag: FlagName("--log-level", \.logLevel),
-            "What is logged: this level and those after it."),
-        SettingKey("log.format", \.log.format, .choice, flag: FlagName("--log-format", \.logFormat), "How a log line looks."),
+            "The lowest level that is logged."),
+        SettingKey("log.format", \.log.format, .choice, flag: FlagName("--log-format", \.logFormat), "The format of log lines."),
         SettingKey(
             "log.auditBytesMax", \.log.auditBytesMax, .whole(65_536...1 << 40), reloadable: true,
-            "What is kept of `audit.log` in `data`: the older half goes when it is reached."),
+            "The maximum size of the audit log. At the limit, its older half is deleted."),
         SettingKey(
             "log.slowMs", \.log.slowMs, .whole(0...dayMs), reloadable: true,
-            "A statement that takes so long is written to `slow.log` in `data`, without its values; 0: none is."),
+            "The duration from which a statement is written to `slow.log` in `data`, without its values; 0 disables the log."),
         SettingKey(
             "events.command", \.events.command, .command, reloadable: true,
-            "Run for each event of this node, one after another, with the event as JSON on its standard input."),
-        SettingKey("events.timeoutMs", \.events.timeoutMs, .whole(100...600_000), reloadable: true, "That command is killed after this."),
+            "A hook that runs for each event of this node, one at a time, with the event as JSON on standard input."),
+        SettingKey(
+            "events.timeoutMs", \.events.timeoutMs, .whole(100...600_000), reloadable: true, "The time after which `events.command` is killed."),
     ]
 
     private static func isClusterName(_ text: String) -> Bool {
@@ -262,7 +262,7 @@ extension SettingKey {
             }
     }
 
-    // What a sockaddr_un takes.
+    // The path must fit in a sockaddr_un.
     private static func isSocketPath(_ text: String) -> Bool { (1...107).contains(text.utf8.count) && !text.utf8.contains(0) }
 
     private static func isHost(_ text: String) -> Bool {

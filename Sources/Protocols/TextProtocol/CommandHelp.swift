@@ -1,10 +1,10 @@
-/// What `.help` tells of one command; `Docs/ClientProtocol.md` has the same table.
+/// The `.help` entry of one command. A test compares the table in `Docs/Commands.md` with these entries.
 package struct CommandHelp: Equatable, Sendable {
-    /// The command's first word, with its dot.
+    /// The command name, including the leading dot.
     package let name: String
-    /// The whole line: `<x>` is to be filled in, `[x]` may be left out.
+    /// The syntax: `<x>` is a placeholder, and `[x]` is optional.
     package let usage: String
-    /// What it does, in one line.
+    /// The one-line description.
     package let what: String
 
     private init(_ usage: String, _ what: String) {
@@ -13,44 +13,37 @@ package struct CommandHelp: Equatable, Sendable {
         self.what = what
     }
 
-    /// Every command a client may send, in the order of `.help`.
+    /// All client commands, in the order of `.help`.
     package static let all = [
-        CommandHelp(".ping", "answers pong, with the node's id and role"),
-        CommandHelp(".role", "tells the node's role, the epoch, and where the master is"),
-        CommandHelp(".status", "tells how the node is: positions, lag, pool, uptime; the last row says it in words"),
-        CommandHelp(".nodes", "lists the cluster's nodes as this node sees them"),
-        CommandHelp(".format tsv|json", "sets how the replies of this connection are written"),
-        CommandHelp(".wait <gtid> [<ms>]", "waits until this node has applied that position"),
-        CommandHelp(
-            ".verify [<database>[.<table>]]",
-            "compares every node's tables with the master's, row by row at one position, while all go on; tells what differs"),
-        CommandHelp(".sql <bytes>", "the next so many bytes, line breaks and all, are one statement; a line break follows them"),
-        CommandHelp(".reset", "rolls back and drops the session's state, as a new connection"),
-        CommandHelp(".auth <user> <password>", "says who you are; the password is the rest of the line"),
-        CommandHelp(
-            ".consistency local|session|linearizable",
-            "sets what this connection's reads must see: what is here, its own writes, or all that was acknowledged"),
-        CommandHelp(".max-staleness <ms>|off", "sets how old what this connection reads on a slave may be"),
-        CommandHelp(".id <id>", "names the transaction of the next statement: sent again under the same id, it does not run twice"),
-        CommandHelp(".outcome <id>", "tells what became of the transaction of that id"),
-        CommandHelp(".remove <node>", "takes a node out of the cluster for good, by its id: no commit waits for it, and it is not let in again"),
-        CommandHelp(
-            ".switchover [<node>]", "makes another node master, by its id or the one that has most, without loss and without errors for clients"),
-        CommandHelp(
-            ".promote [force]", "makes this node master when the master is gone; unless forced, only where no acknowledged write can be lost by it"),
-        CommandHelp(".rebuild", "replaces this slave's database by a copy of another node's; answers when it has begun, .status tells how far it is"),
-        CommandHelp(".shutdown", "stops this node, as SIGTERM does: running statements end first"),
-        CommandHelp(".restart", "stops this node in the same way, and starts it again with the program and configuration that are there now"),
-        CommandHelp(".reload", "reads the configuration again, as SIGHUP does, and tells what came of it"),
-        CommandHelp(".pause", "pauses automatic failover on all nodes, until .resume"),
-        CommandHelp(".resume", "lets the nodes fail over by themselves again"),
-        CommandHelp(".digests", "tells which kinds of statements took most time, on all nodes: count, errors, rows, percentiles"),
-        CommandHelp(".sessions", "lists the clients of all nodes: who, from where, what they run, since when, what they wait for"),
-        CommandHelp(".kill <session> [query]", "ends a session on any node, by its number in .sessions; with query, only what it runs"),
-        CommandHelp(
-            ".events", "tells the last hundred things on record: operators' commands, failed logins, changes of master, members and settings"),
-        CommandHelp(".whoami", "tells who you are to this node, by what, and whether you may operate it"),
-        CommandHelp(".help", "lists the commands"),
-        CommandHelp(".quit", "ends the connection"),
+        CommandHelp(".ping", "Answers pong, with the node's ID and role."),
+        CommandHelp(".role", "Shows the node's role, the epoch and the master's address."),
+        CommandHelp(".status", "Shows the node's positions, lag, pool and uptime; the last row summarizes its health."),
+        CommandHelp(".nodes", "Lists the cluster's nodes as this node sees them."),
+        CommandHelp(".format tsv|json", "Sets the reply format of this connection."),
+        CommandHelp(".wait <gtid> [<ms>]", "Waits until this node has applied the position."),
+        CommandHelp(".verify [<database>[.<table>]]", "Compares every node's tables with the master's, online and at one position."),
+        CommandHelp(".sql <bytes>", "Sends the given number of bytes, followed by a line break, as one statement."),
+        CommandHelp(".reset", "Rolls back and discards the session state."),
+        CommandHelp(".auth <user> <password>", "Logs in; the password is the rest of the line."),
+        CommandHelp(".consistency local|session|linearizable", "Sets the read consistency of this connection."),
+        CommandHelp(".max-staleness <ms>|off", "Limits the age of the data that this connection reads on a slave."),
+        CommandHelp(".id <id>", "Gives the next statement's transaction an ID, which makes a retry idempotent."),
+        CommandHelp(".outcome <id>", "Shows the outcome of the transaction with this ID."),
+        CommandHelp(".remove <node>", "Permanently removes the node with this ID from the cluster."),
+        CommandHelp(".switchover [<node>]", "Makes the given node, or the most advanced one, master without losing writes."),
+        CommandHelp(".promote [force]", "Makes this node master after the master has failed; only force can lose acknowledged writes."),
+        CommandHelp(".rebuild", "Starts to replace this slave's database with a snapshot of another node; .status shows the progress."),
+        CommandHelp(".shutdown", "Stops this node gracefully, like SIGTERM."),
+        CommandHelp(".restart", "Stops this node gracefully and starts it again with the current binary and configuration."),
+        CommandHelp(".reload", "Reloads the configuration, like SIGHUP, and reports the changed keys."),
+        CommandHelp(".pause", "Pauses automatic failover on all nodes until .resume."),
+        CommandHelp(".resume", "Resumes automatic failover."),
+        CommandHelp(".digests", "Lists the statement digests with the highest total time on each node."),
+        CommandHelp(".sessions", "Lists the client sessions of all nodes, with their statements and waits."),
+        CommandHelp(".kill <session> [query]", "Ends a session on any node, by its number in .sessions; query ends only its statement."),
+        CommandHelp(".events", "Shows this node's last 100 audit log entries."),
+        CommandHelp(".whoami", "Shows the session's account, how it authenticated, and whether it is an operator."),
+        CommandHelp(".help", "Lists the commands."),
+        CommandHelp(".quit", "Closes the connection."),
     ]
 }

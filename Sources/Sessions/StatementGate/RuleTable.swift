@@ -1,16 +1,16 @@
 package import ClusterModel
 
-/// What each role does with each class: the one table that decisions and documentation are made from.
+/// The action of each role for each statement class. Both the routing decisions and the manual derive from this table.
 package enum RuleTable {
     package enum Action: Hashable, Sendable {
-        /// Here, on any connection.
+        /// Runs on this node, on any connection.
         case run
-        /// To the master, over the session's connection to it.
+        /// Runs on the master, over the session's forwarding connection.
         case forward
-        /// On the connection that keeps the session's state.
+        /// Runs on the connection that holds the session state.
         case inSession
         case refuse(RefusalCode)
-        /// Run where the configuration opens the server's files to clients.
+        /// Runs only if `session.files` is enabled.
         case runIfFilesAllowed
     }
 
@@ -22,14 +22,14 @@ package enum RuleTable {
         package let onSlave: Action
     }
 
-    /// A row for each class, in the order of the documentation.
+    /// One rule for each class, in the order of the manual.
     package static let rules: [Rule] = [
         Rule(
             statementClass: .read, title: "read",
             examples: "`SELECT`, `WITH … SELECT`, `SHOW`, `DESCRIBE`, `EXPLAIN`, `VALUES`, `HELP`, `CHECK TABLE`, `CHECKSUM TABLE`",
             onMaster: .run, onSlave: .run),
         Rule(
-            statementClass: .lockingRead, title: "locking or advancing read",
+            statementClass: .lockingRead, title: "locking read or sequence",
             examples: "`SELECT … FOR UPDATE`, `… LOCK IN SHARE MODE`, `NEXT VALUE FOR`, `NEXTVAL()`, `SETVAL()`, `GET_LOCK()`, `RELEASE_LOCK()`",
             onMaster: .run, onSlave: .forward),
         Rule(
@@ -38,7 +38,7 @@ package enum RuleTable {
                 "`INSERT`, `REPLACE`, `UPDATE`, `DELETE`, `LOAD DATA INFILE`, `CALL`, `DO`, `HANDLER`, `ANALYZE UPDATE …`, `DROP TEMPORARY TABLE`",
             onMaster: .run, onSlave: .forward),
         Rule(
-            statementClass: .tableDefinition, title: "table definition",
+            statementClass: .tableDefinition, title: "table DDL",
             examples:
                 "`CREATE`, `ALTER`, `RENAME` of tables, indexes, views, sequences, triggers, procedures, functions, events; `TRUNCATE`, `OPTIMIZE`, `REPAIR`, `ANALYZE TABLE`",
             onMaster: .run, onSlave: .forward),
@@ -47,7 +47,7 @@ package enum RuleTable {
             examples: "`DROP TABLE`, `DROP VIEW`, `DROP INDEX`, …; `ALTER TABLE … DROP …`, `… TRUNCATE PARTITION`",
             onMaster: .run, onSlave: .refuse(.drop)),
         Rule(
-            statementClass: .databaseDefinition, title: "database definition",
+            statementClass: .databaseDefinition, title: "database DDL",
             examples: "`CREATE`, `ALTER`, `DROP` of `DATABASE` or `SCHEMA`",
             onMaster: .run, onSlave: .refuse(.database)),
         Rule(
@@ -64,33 +64,33 @@ package enum RuleTable {
                 "`USE`, `SET` of session and user variables, `SET NAMES`, `SET ROLE`, `PREPARE`, `EXECUTE`, `DEALLOCATE`, `LOCK TABLES … READ`, `UNLOCK TABLES`, `SIGNAL`, `KILL`",
             onMaster: .inSession, onSlave: .inSession),
         Rule(
-            statementClass: .breaksReplication, title: "would break replication",
+            statementClass: .breaksReplication, title: "managed by the node",
             examples:
-                "`SET` of `sql_log_bin`, `binlog_*`, `gtid_*`, `server_id`, `pseudo_*`, `rpl_*`, `read_only`, `log_output` and their like, or of the server's files; statements about accounts named `ddbnode_…`; changes of `mysql.global_priv` and of what is in `ddbnode`; `DROP DATABASE mysql`; `RESET MASTER`, `CHANGE MASTER`, `START SLAVE`, `STOP SLAVE`, `PURGE BINARY LOGS`, `BINLOG`, `INSTALL PLUGIN`, `CREATE FUNCTION … SONAME`, `SHUTDOWN`",
+                "`SET` of `sql_log_bin`, `binlog_*`, `gtid_*`, `server_id`, `pseudo_*`, `rpl_*`, `read_only`, `log_output` and similar variables, or of server file paths; statements about accounts named `ddbnode_…`; DDL on the system tables of `mysql`; changes to `mysql.global_priv` and to the `ddbnode` database; `DROP DATABASE mysql`; `RESET MASTER`, `CHANGE MASTER`, `START SLAVE`, `STOP SLAVE`, `PURGE BINARY LOGS`, `BINLOG`, `INSTALL PLUGIN`, `CREATE FUNCTION … SONAME`, `SHUTDOWN`",
             onMaster: .refuse(.nodeOwned), onSlave: .refuse(.nodeOwned)),
         Rule(
             statementClass: .serverAdministration, title: "other server administration",
             examples: "`SET GLOBAL`, `FLUSH`, `KILL` within another statement, `CREATE SERVER`, `CACHE INDEX`, `LOAD INDEX`, `BACKUP`",
             onMaster: .run, onSlave: .refuse(.administration)),
         Rule(
-            statementClass: .serverFiles, title: "reaches the server's files",
+            statementClass: .serverFiles, title: "server file access",
             examples: "`SELECT … INTO OUTFILE`, `… INTO DUMPFILE`, `LOAD DATA LOCAL`, `LOAD_FILE()`",
             onMaster: .runIfFilesAllowed, onSlave: .refuse(.files)),
         Rule(
-            statementClass: .opaque, title: "unknown dynamic SQL",
-            examples: "`PREPARE … FROM @text`, `EXECUTE IMMEDIATE` of an expression, `EXECUTE` of a name not prepared",
+            statementClass: .opaque, title: "opaque dynamic SQL",
+            examples: "`PREPARE … FROM @text`, `EXECUTE IMMEDIATE` of an expression, `EXECUTE` of an unknown name",
             onMaster: .run, onSlave: .refuse(.dynamic)),
     ]
 
     private static let onMaster = actions(\.onMaster)
     private static let onSlave = actions(\.onSlave)
 
-    /// By the class's number: every statement asks for some.
+    /// Returns one column indexed by class, because every statement needs this lookup.
     private static func actions(_ column: KeyPath<Rule, Action>) -> [Action] {
         rules.sorted { $0.statementClass.rawValue < $1.statementClass.rawValue }.map { $0[keyPath: column] }
     }
 
-    /// What a role does with a class.
+    /// Returns the action of a role for a statement class.
     package static func action(for statementClass: StatementClass, role: Role) -> Action {
         switch role {
         case .master: onMaster[statementClass.rawValue]
