@@ -55,42 +55,44 @@ func library(_ path: String, pkgConfig: String, apt: String) -> Target {
 let product: [Target] = [
     program(
         "Sources/ddbnode",
-        ["ArgumentParser", "ClusterModel", "Console", "NodeConfig", "NodeLogging", "NodeRuntime", "SystemIO", "TLS", "TextProtocol"]),
+        ["ArgumentParser", "ClusterModel", "Console", "LocalDatabase", "NodeConfig", "NodeLogging", "NodeRuntime", "SystemIO", "TLS"]),
 
     module(
         "Sources/Node/NodeRuntime",
         [
-            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck", "Digests", "EventLoop", "HTTPFrontEnd", "Logging",
-            "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
-            "PeerTransport", "Replication", "SessionRuntime", "Slave", "Snapshots", "StatementGate", "SystemIO", "TableChecksums", "Telemetry",
-            "TextFrontEnd", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests",
+            "EventLoop", "HTTPFrontEnd", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "Master", "Monitoring", "MySQLFrontEnd",
+            "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "SessionRuntime", "Slave",
+            "Snapshots", "StatementGate", "SystemIO", "TableChecksums", "Telemetry", "TextFrontEnd",
         ], plugins: ["BuildCommit"]),
     module(
         "Sources/Node/NodeCore",
         [
-            "CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeLogging",
-            "NodeStorage", "Replication", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
+            "NodeLogging", "Replication", "ReplicationLog", "StatementGate", "SystemIO", "TLS", "Telemetry",
         ]),
     .plugin(name: "BuildCommit", capability: .buildTool(), path: "Sources/Node/BuildCommit"),
 
+    pure("Sources/Control/AdminAPI", ["ClusterModel"]),
+    module("Sources/Control/AdminService", ["AdminAPI", "Authentication", "ClusterModel", "EventLoop", "NodeCore", "NodeLogging"]),
     module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
     module(
         "Sources/Control/HTTPFrontEnd",
         [
-            "ClusterModel", "EventLoop", "HTTPProtocol", "MariaDBConnector", "Monitoring", "MySQLProtocol", "NodeConfig", "SessionRuntime",
-            "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "EventLoop", "HTTPProtocol", "Monitoring", "NodeConfig", "NodeCore",
+            "SessionRuntime", "SystemIO", "TLS", "Telemetry",
         ], resources: [.embedInCode("Dashboard/dashboard.html"), .embedInCode("Dashboard/dashboard.js")]),
     module(
         "Sources/Control/Monitoring",
         [
-            "ClusterModel", "Consensus", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
-            "PeerTransport", "Replication", "SessionRuntime", "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore",
+            "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "Telemetry",
         ]),
     module(
         "Sources/Control/ConsistencyCheck",
         [
-            "ClusterModel", "Consensus", "Digests", "EventLoop", "MariaDBConnector", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
-            "PeerTransport", "Replication", "SystemIO", "TableChecksums", "TextProtocol",
+            "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SystemIO", "TableChecksums",
         ]),
     pure("Sources/Control/TableChecksums", ["ClusterModel"]),
     pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "TextProtocol"]),
@@ -98,62 +100,79 @@ let product: [Target] = [
     module(
         "Sources/Sessions/MySQLFrontEnd",
         [
-            "ClusterModel", "DequeModule", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "SessionRuntime",
-            "StatementGate", "SystemIO", "TLS", "TextProtocol",
+            "Authentication", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore",
+            "NodeLogging", "SessionMachine", "SessionRuntime", "StatementGate", "SystemIO", "TLS", "TextProtocol",
         ]),
     module(
         "Sources/Sessions/TextFrontEnd",
         [
-            "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "SessionRuntime", "SystemIO", "TLS",
-            "TextProtocol",
+            "Authentication", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
+            "SessionMachine", "SessionRuntime", "SystemIO", "TLS", "TextProtocol",
         ]),
     module(
         "Sources/Sessions/SessionRuntime",
         [
-            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "ConsistencyCheck", "DequeModule", "Digests", "EventLoop", "MariaDBConnector",
-            "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests",
+            "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
+            "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
         ]),
+    pure("Sources/Sessions/SessionMachine", ["ClusterModel", "MySQLProtocol", "StatementGate"]),
+    module(
+        "Sources/Sessions/Authentication",
+        ["CSystem", "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "SystemIO"]),
     pure("Sources/Sessions/StatementGate", ["ClusterModel"]),
 
     module(
         "Sources/Cluster/Master",
         [
-            "BinlogFormat", "ClusterModel", "Consensus", "DequeModule", "Digests", "EventLoop", "MariaDBConnector", "NodeConfig", "NodeCore",
-            "NodeLogging", "NodeStorage", "PeerTransport", "Replication", "Slave", "Snapshots", "SystemIO", "Telemetry", "TextProtocol",
+            "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "DequeModule", "Digests", "EventLoop", "LocalDatabase",
+            "MariaDBConnector", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "ReplicationLog", "Slave",
+            "Snapshots", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Cluster/Slave",
         [
-            "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "Digests", "EventLoop", "MariaDBConnector", "MySQLProtocol",
-            "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage", "PeerTransport", "Replication", "Snapshots", "StatementGate", "SystemIO",
-            "Telemetry", "TextProtocol",
+            "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
+            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
+            "Snapshots", "StatementGate", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Cluster/Snapshots",
         [
-            "ClusterModel", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage",
-            "PeerTransport", "Replication", "SystemIO", "TableChecksums", "Telemetry", "TextProtocol",
+            "AdminAPI", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig",
+            "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SystemIO", "TableChecksums", "Telemetry",
         ]),
     module(
         "Sources/Cluster/PeerTransport",
         [
-            "ClusterModel", "Consensus", "Digests", "EventLoop", "NodeConfig", "NodeCore", "NodeLogging", "NodeStorage", "Replication", "SystemIO",
-            "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
+            "Replication", "SystemIO", "Telemetry",
         ]),
     pure("Sources/Cluster/Replication", ["BinlogFormat", "ClusterModel"]),
     pure("Sources/Cluster/Consensus", ["ClusterModel"], settings: simulated),
 
     module(
-        "Sources/Storage/NodeStorage",
-        ["BinlogFormat", "CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "MySQLProtocol", "Replication", "SystemIO"]),
+        "Sources/Storage/ReplicationLog",
+        [
+            "AdminAPI", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
+            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeLogging", "Replication", "SystemIO",
+        ]),
+    module("Sources/Storage/DataDirectory", ["CSystem", "ClusterModel", "Consensus", "Digests", "EventLoop", "SystemIO"]),
 
+    module(
+        "Sources/MariaDB/LocalDatabase",
+        [
+            "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "MariaDBConnector", "MariaDBServer",
+            "MySQLProtocol", "NodeConfig", "NodeLogging", "StatementGate", "TLS",
+        ]),
     module("Sources/MariaDB/MariaDBConnector", ["CMariaDB", "ClusterModel", "DequeModule", "Digests", "EventLoop", "MySQLProtocol", "SystemIO"]),
     module("Sources/MariaDB/MariaDBServer", ["CSystem", "ClusterModel", "SystemIO"]),
 
     pure("Sources/Protocols/BinlogFormat", ["ClusterModel"]),
     pure("Sources/Protocols/HTTPProtocol", []),
     pure("Sources/Protocols/MySQLProtocol", ["ClusterModel"]),
-    pure("Sources/Protocols/TextProtocol", ["ClusterModel"]),
+    pure("Sources/Protocols/PeerProtocol", ["ClusterModel", "Consensus", "TableChecksums", "Telemetry"]),
+    pure("Sources/Protocols/TextProtocol", ["AdminAPI", "ClusterModel"]),
 
     pure("Sources/Model/ClusterModel", [], settings: simulated),
 
@@ -162,7 +181,7 @@ let product: [Target] = [
     module("Sources/Platform/NodeConfig", ["ClusterModel", "SystemIO"]),
     module("Sources/Platform/NodeLogging", ["CSystem", "EventLoop", "Logging", "SystemIO", "TextProtocol"]),
     module("Sources/Platform/SystemIO", []),
-    module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop"]),
+    module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
     library("Sources/Platform/C/CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
     library("Sources/Platform/C/CMariaDB", pkgConfig: "libmariadb", apt: "libmariadb-dev"),
@@ -182,7 +201,8 @@ let tools: [Target] = [
     module("Tests/Faults/CampaignHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
     program(
         "Tests/Compatibility/ServerSuite/Suite",
-        ["ArgumentParser", "CMariaDB", "CampaignHarness", "ClusterModel", "MariaDBServer", "SuiteCore", "TextProtocol"], named: "suite"),
+        ["ArgumentParser", "CMariaDB", "CampaignHarness", "ClusterModel", "LocalDatabase", "MariaDBServer", "SuiteCore", "TextProtocol"],
+        named: "suite"),
     pure("Tests/Compatibility/ServerSuite/SuiteCore", []),
 ]
 
@@ -190,18 +210,18 @@ let tools: [Target] = [
 let fuzzer: Target = program(
     "Tests/Fuzz/Fuzz",
     [
-        "BinlogFormat", "ClusterModel", "Consensus", "Digests", "EventLoop", "HTTPProtocol", "MySQLProtocol", "NodeConfig", "NodeStorage",
-        "PeerTransport", "Replication", "SessionRuntime", "StatementGate", "TLS", "Telemetry", "TextProtocol",
+        "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "HTTPProtocol", "MySQLProtocol", "NodeConfig",
+        "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "StatementGate", "TLS", "Telemetry", "TextProtocol",
     ], named: "fuzz")
 
 let testTargets: [Target] = [
     module(
         "Tests/TestSupport",
         [
-            "ClusterModel", "Consensus", "EventLoop", "Logging", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
-            "NodeStorage", "SystemIO",
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "Logging", "MariaDBConnector", "MariaDBServer", "NodeConfig",
+            "NodeCore", "NodeLogging", "SystemIO",
         ]),
-    tests("Tests/ArchitectureTests", []),
+    tests("Tests/ArchitectureTests", ["ClusterModel", "LocalDatabase"]),
     tests("Tests/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/CampaignTests", ["CampaignCore"]),
     tests("Tests/ClusterModelTests", ["ClusterModel"]),
@@ -210,8 +230,8 @@ let testTargets: [Target] = [
     tests(
         "Tests/CompatibilityTests",
         [
-            "ClusterModel", "Consensus", "EventLoop", "MariaDBConnector", "NodeConfig", "NodeStorage", "PeerTransport", "Replication",
-            "SessionRuntime", "TableChecksums", "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "MariaDBConnector", "NodeConfig", "PeerProtocol", "PeerTransport",
+            "Replication", "ReplicationLog", "SessionRuntime", "TableChecksums", "Telemetry",
         ], exclude: ["Golden"]),
     tests("Tests/ConsensusTests", ["ClusterModel", "Consensus", "Simulation"]),
     tests("Tests/ConsoleTests", ["ClusterModel", "Console", "TextProtocol"]),
@@ -222,43 +242,45 @@ let testTargets: [Target] = [
     tests(
         "Tests/MariaDBConnectorTests",
         ["BinlogFormat", "ClusterModel", "EventLoop", "MariaDBConnector", "MySQLProtocol", "StatementGate", "SystemIO", "TestSupport"]),
-    tests("Tests/MariaDBServerTests", ["ClusterModel", "MariaDBServer", "NodeConfig", "SystemIO"]),
+    tests("Tests/MariaDBServerTests", ["ClusterModel", "LocalDatabase", "MariaDBServer", "MySQLProtocol", "NodeConfig", "SystemIO"]),
     tests(
         "Tests/MasterTests",
         [
-            "ClusterModel", "Consensus", "EventLoop", "MariaDBConnector", "Master", "NodeConfig", "NodeCore", "PeerTransport", "Replication",
-            "Snapshots", "SystemIO", "TestSupport", "TextProtocol",
+            "ClusterModel", "Consensus", "EventLoop", "LocalDatabase", "MariaDBConnector", "Master", "NodeConfig", "NodeCore", "PeerTransport",
+            "Replication", "Snapshots", "SystemIO", "TestSupport", "TextProtocol",
         ]),
-    tests("Tests/MySQLFrontEndTests", ["MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
+    tests("Tests/MySQLFrontEndTests", ["ClusterModel", "MySQLFrontEnd", "MySQLProtocol", "TextProtocol"]),
     tests("Tests/MySQLProtocolTests", ["ClusterModel", "MySQLProtocol"], resources: [.copy("Golden")]),
     tests("Tests/NodeConfigTests", ["ClusterModel", "NodeConfig"]),
     tests("Tests/NodeLoggingTests", ["EventLoop", "NodeLogging", "TestSupport"]),
-    tests("Tests/NodeRuntimeTests", ["NodeRuntime"]),
+    tests("Tests/LocalDatabaseTests", ["LocalDatabase"]),
     tests(
-        "Tests/NodeStorageTests",
+        "Tests/StorageTests",
         [
-            "BinlogFormat", "ClusterModel", "Consensus", "Digests", "EventLoop", "MariaDBConnector", "NodeStorage", "Replication", "SystemIO",
-            "TestSupport",
+            "BinlogFormat", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeCore",
+            "Replication", "ReplicationLog", "SystemIO", "TestSupport",
         ]),
     tests(
         "Tests/PeerTransportTests",
-        ["ClusterModel", "Consensus", "EventLoop", "NodeConfig", "NodeCore", "NodeStorage", "PeerTransport", "TestSupport"]),
+        ["ClusterModel", "Consensus", "DataDirectory", "EventLoop", "NodeConfig", "NodeCore", "PeerProtocol", "PeerTransport", "TestSupport"]),
+    tests("Tests/SessionMachineTests", ["ClusterModel", "Consensus", "MySQLProtocol", "SessionMachine", "StatementGate"]),
     tests("Tests/ReplicationTests", ["BinlogFormat", "ClusterModel", "Replication"]),
     tests(
-        "Tests/SessionsTests",
+        "Tests/SessionRuntimeTests",
         [
-            "ClusterModel", "ConsistencyCheck", "EventLoop", "Logging", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging",
-            "SessionRuntime", "StatementGate", "TestSupport", "TextFrontEnd", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "ClusterModel", "ConsistencyCheck", "EventLoop", "LocalDatabase", "Logging",
+            "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionRuntime", "StatementGate",
+            "TestSupport", "TextFrontEnd", "TextProtocol",
         ]),
     tests(
         "Tests/SlaveTests",
         [
-            "BinlogFormat", "ClusterModel", "Digests", "EventLoop", "Logging", "MariaDBConnector", "NodeLogging", "NodeStorage", "Replication",
-            "Slave", "TestSupport",
+            "BinlogFormat", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "Logging", "MariaDBConnector", "NodeLogging", "Replication",
+            "ReplicationLog", "Slave", "TestSupport",
         ]),
-    tests("Tests/SnapshotsTests", ["ClusterModel", "EventLoop", "NodeStorage", "Replication", "Snapshots", "TestSupport", "TextProtocol"]),
+    tests("Tests/SnapshotsTests", ["ClusterModel", "EventLoop", "Replication", "ReplicationLog", "Snapshots", "TestSupport", "TextProtocol"]),
     tests("Tests/StatementGateTests", ["ClusterModel", "StatementGate"]),
-    tests("Tests/SuiteTests", ["SuiteCore"]),
+    tests("Tests/SuiteTests", ["SuiteCore", "TableChecksums"]),
     tests("Tests/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
     tests("Tests/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),

@@ -31,8 +31,8 @@ The default tiers:
 TEXT
 }
 
-pure='CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
-database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|NodeStorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionsTests|NodeRuntimeTests'
+pure='CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|SessionMachineTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
+database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|StorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionRuntimeTests|LocalDatabaseTests'
 long='Damages|Leaks|Limits|Rights|SlowLinks|Verifying|Watches'
 
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import LocalDatabase
 import NodeConfig
 import NodeRuntime
 

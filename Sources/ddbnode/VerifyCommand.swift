@@ -1,7 +1,6 @@
 import ArgumentParser
 import ClusterModel
 import Console
-import TextProtocol
 
 /// `ddbnode verify host:port [database[.table]]`: checks that all nodes have the same data.
 struct VerifyCommand: ParsableCommand {

@@ -2,10 +2,8 @@ import Foundation
 import Testing
 
 @Suite struct DocumentLinkTests {
-    private let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-
     private func documents() throws -> [URL] {
-        let folders = ["", "Docs", "Docs/Decisions"].map { root.appending(path: $0) }
+        let folders = ["", "Docs", "Docs/Decisions", "Docs/Internals"].map { root.appending(path: $0) }
         return try folders.flatMap { try FileManager.default.contentsOfDirectory(at: $0, includingPropertiesForKeys: nil) }.filter {
             $0.pathExtension == "md"
         }

@@ -1,212 +1,69 @@
+import ClusterModel
 import Foundation
+import LocalDatabase
 import Testing
 
-/// Which module may import which: the compiler does not police what comes in through others.
-private let allowed: [String: Set<String>] = [
-    // Pure: the standard library only.
-    "ClusterModel": [],
-    "LineProtocol": ["ClusterModel"],
-    "StatementGate": ["ClusterModel"],
-    "BinlogFormat": ["ClusterModel"],
-    "MySQLProtocol": ["ClusterModel"],
-    "Replication": ["ClusterModel", "BinlogFormat"],
-    "Failover": ["ClusterModel"],
-    "Verification": ["ClusterModel"],
-    "HTTPProtocol": [],
-    "Telemetry": ["ClusterModel", "LineProtocol", "Failover"],
-    // Edge: each wraps one thing of the outside world.
-    "SystemIO": ["Glibc"],
-    "NodeConfig": ["ClusterModel", "SystemIO", "Glibc"],
-    "EventLoop": ["SystemIO", "CSystem", "HeapModule", "Dispatch", "Glibc", "Synchronization"],
-    "Digests": ["COpenSSL", "CZlib", "CXXHash"],
-    "MariaDBConnector": ["SystemIO", "DequeModule", "CMariaDB", "EventLoop", "Digests", "ClusterModel", "MySQLProtocol", "Glibc", "Synchronization"],
-    "MariaDBServer": ["SystemIO", "CSystem", "ClusterModel", "Dispatch", "Glibc", "Synchronization"],
-    // Assembly.
-    "NodeLogging": ["SystemIO", "LineProtocol", "CSystem", "EventLoop", "Dispatch", "Glibc", "Logging", "Synchronization"],
-    "NodeStorage": [
-        "SystemIO",
-        "ClusterModel", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "EventLoop", "Digests", "CSystem", "Dispatch", "Glibc",
-    ],
-    "NodeCore": [
-        "SystemIO", "Telemetry",
-        "ClusterModel", "LineProtocol", "Replication", "Failover", "NodeConfig", "TLS", "EventLoop", "Digests", "MariaDBConnector", "MariaDBServer",
-        "StatementGate", "CSystem", "Dispatch", "Glibc", "NodeLogging", "NodeStorage", "Synchronization",
-    ],
-    "Peering": [
-        "SystemIO", "Telemetry", "ClusterModel", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests", "NodeLogging", "NodeStorage",
-        "NodeCore",
-    ],
-    "Verifying": [
-        "SystemIO",
-        "ClusterModel", "LineProtocol", "Verification", "Failover", "NodeConfig", "EventLoop", "Digests", "MariaDBConnector", "NodeLogging",
-        "NodeStorage", "NodeCore", "Peering", "Replication",
-    ],
-    "Snapshots": [
-        "SystemIO", "Telemetry",
-        "ClusterModel", "Dispatch", "LineProtocol", "Verification", "Replication", "NodeConfig", "EventLoop", "Digests", "MariaDBConnector",
-        "MariaDBServer",
-        "NodeLogging", "NodeStorage", "NodeCore", "Peering",
-    ],
-    "Following": [
-        "SystemIO", "Telemetry",
-        "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "StatementGate", "NodeConfig", "EventLoop",
-        "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Verifying", "Dispatch", "Glibc",
-    ],
-    "Leading": [
-        "SystemIO", "Telemetry",
-        "DequeModule",
-        "ClusterModel", "LineProtocol", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "NodeConfig", "EventLoop", "Digests",
-        "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Peering", "Snapshots", "Following", "Dispatch", "Glibc",
-    ],
-    "Sessions": [
-        "SystemIO", "Telemetry",
-        "DequeModule",
-        "ClusterModel", "BinlogFormat", "MySQLProtocol", "CSystem", "LineProtocol", "StatementGate", "Failover", "Verification", "NodeConfig",
-        "TLS", "EventLoop", "Digests", "MariaDBConnector", "NodeLogging", "NodeStorage", "NodeCore", "Verifying", "Glibc", "Synchronization",
-    ],
-    "TextFrontEnd": [
-        "SystemIO", "LineProtocol", "NodeConfig", "NodeCore", "MySQLProtocol", "TLS", "EventLoop", "MariaDBConnector", "NodeLogging", "Sessions",
-    ],
-    "TLS": ["COpenSSL", "EventLoop", "Digests", "Glibc", "Synchronization"],
-    "MySQLFrontEnd": [
-        "SystemIO", "ClusterModel", "LineProtocol", "NodeConfig", "NodeCore", "MySQLProtocol", "EventLoop", "TLS", "Digests", "MariaDBConnector",
-        "NodeLogging", "Sessions", "StatementGate",
-        "DequeModule",
-    ],
-    "Observing": [
-        "ClusterModel", "Failover", "Replication", "Telemetry", "NodeConfig", "EventLoop", "MariaDBConnector", "MariaDBServer", "NodeLogging",
-        "NodeStorage", "NodeCore", "Peering", "Sessions", "Synchronization",
-    ],
-    "HTTPFrontEnd": [
-        "SystemIO", "ClusterModel", "LineProtocol", "MySQLProtocol", "HTTPProtocol", "Telemetry", "NodeConfig", "EventLoop", "TLS",
-        "MariaDBConnector", "Sessions", "Observing",
-    ],
-    "NodeRuntime": [
-        "SystemIO", "Telemetry", "Observing", "HTTPFrontEnd",
-        "ClusterModel", "LineProtocol", "StatementGate", "BinlogFormat", "MySQLProtocol", "Replication", "Failover", "Verification", "NodeConfig",
-        "NodeStorage", "NodeLogging", "NodeCore", "Peering", "Verifying", "Snapshots", "Following", "Leading", "Sessions", "TextFrontEnd",
-        "MySQLFrontEnd",
-        "EventLoop",
-        "Digests", "MariaDBConnector", "MariaDBServer", "CSystem", "Dispatch", "Glibc", "Logging", "Synchronization",
-    ],
-    "BuildCommit": ["Foundation", "PackagePlugin"],
-    "Console": ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CEdit", "CSystem", "Dispatch", "Glibc", "Synchronization"],
-    "ddbnode": ["SystemIO", "NodeConfig", "TLS", "NodeRuntime", "NodeLogging", "LineProtocol", "Console", "ClusterModel", "ArgumentParser", "Glibc"],
-]
-
-/// What is built beside the program and not shipped.
-private let benchmarks: [String: Set<String>] = [
-    "LoadGeneratorCore": ["Glibc"],
-    "LoadGenerator": ["LoadGeneratorCore", "EventLoop", "TLS", "CMariaDB", "CSystem", "ArgumentParser", "Glibc", "Synchronization"],
-]
-
-/// The simulator of failovers: not shipped either.
-private let simulator: [String: Set<String>] = [
-    "Simulation": ["ClusterModel", "Failover"],
-    "Simulate": ["Simulation", "Glibc"],
-]
-
-/// The fault campaign: not shipped either.
-private let campaign: [String: Set<String>] = [
-    "CampaignCore": ["Failover"],
-    "CampaignHarness": ["ClusterModel", "LineProtocol", "EventLoop", "TLS", "CMariaDB", "CSystem", "Glibc", "Synchronization"],
-    "Campaign": ["CampaignCore", "CampaignHarness", "ClusterModel", "ArgumentParser", "Dispatch", "Glibc", "Synchronization"],
-]
-
-/// MariaDB's own test files, run on a cluster: not shipped either.
-private let suite: [String: Set<String>] = [
-    "SuiteCore": [],
-    "Suite": [
-        "SuiteCore", "CampaignHarness", "ClusterModel", "LineProtocol", "MariaDBServer", "CMariaDB", "ArgumentParser", "Glibc", "Synchronization",
-    ],
-]
-
-/// Wrappers of C: no Swift in them.
-private let cTargets: Set<String> = ["CMariaDB", "CEdit", "COpenSSL", "CZlib", "CXXHash", "CSystem"]
-
-private let root = URL(filePath: #filePath).deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-
-private struct SourceFile {
-    let path: String
-    let lines: [Substring]
-}
-
-private func sources(under folder: URL) throws -> [SourceFile] {
-    let files = FileManager.default.enumerator(at: folder, includingPropertiesForKeys: nil)
-    return try (files?.allObjects as? [URL] ?? []).filter { $0.pathExtension == "swift" }.map { url in
-        SourceFile(
-            path: url.path.replacingOccurrences(of: root.path + "/", with: ""),
-            lines: try String(contentsOf: url, encoding: .utf8).split(separator: "\n", omittingEmptySubsequences: false))
-    }
-}
-
-private func importedModule(_ line: Substring) -> String? {
-    let words = line.split(separator: " ").drop { ["package", "public", "internal", "private", "fileprivate"].contains($0) || $0.hasPrefix("@") }
-    guard words.first == "import", let name = words.dropFirst().first else { return nil }
-    return String(name.split(separator: ".")[0])
-}
-
+/// The layer rules are the dependency lists in `Package.swift`. The compiler also accepts indirect dependencies, so they are checked here.
 @Suite struct LayerTests {
-    private func folders(of folder: String) throws -> Set<String> {
-        Set(try FileManager.default.contentsOfDirectory(atPath: root.appending(path: folder).path))
+    private static let system: Set<String> = ["Dispatch", "Glibc", "Synchronization"]
+
+    @Test func `every source file belongs to a module`() {
+        let known = Set(Module.shipped.flatMap(\.files).map(\.path))
+        #expect(known.count > 400)
+        #expect(swiftFiles(under: "Sources").map(\.path).filter { !known.contains($0) } == ["Sources/Node/BuildCommit/BuildCommit.swift"])
     }
 
-    @Test func `every folder of Sources, Benchmarks, Simulator, Campaign and Suite is a module of the tables`() throws {
-        #expect(try folders(of: "Sources") == Set(allowed.keys).union(cTargets))
-        #expect(try folders(of: "Benchmarks") == Set(benchmarks.keys))
-        #expect(try folders(of: "Simulator") == Set(simulator.keys))
-        #expect(try folders(of: "Campaign") == Set(campaign.keys))
-        #expect(try folders(of: "Suite") == Set(suite.keys))
+    @Test func `a module imports exactly its declared dependencies`() {
+        for module in Module.all where module.kind != "tests" {
+            let imports = Set(module.files.flatMap(\.imports)).subtracting(module.kind == "pure" ? [] : Self.system)
+            let frameworks: Set<String> = module.isShipped ? [] : ["Foundation", "Testing"]
+            #expect(imports.subtracting(frameworks) == module.dependencies, "\(module.name)")
+        }
     }
 
-    @Test func `a module imports only what stands below it`() throws {
-        let all =
-            allowed.map { ("Sources/\($0)", $1) } + benchmarks.map { ("Benchmarks/\($0)", $1) } + simulator.map { ("Simulator/\($0)", $1) }
-            + campaign.map { ("Campaign/\($0)", $1) } + suite.map { ("Suite/\($0)", $1) }
-        for (module, below) in all {
-            let files = try sources(under: root.appending(path: module))
-            #expect(!files.isEmpty, "\(module) has no sources")
-            for file in files {
-                for (number, line) in file.lines.enumerated() {
-                    guard let imported = importedModule(line) else { continue }
-                    #expect(below.contains(imported), "\(file.path):\(number + 1) imports \(imported)")
-                }
+    @Test func `a pure module depends only on pure modules`() {
+        let pure = Module.all.filter { $0.kind == "pure" }
+        for module in pure { #expect(module.dependencies.isSubset(of: pure.map(\.name)), "\(module.name)") }
+    }
+
+    @Test func `administration SQL stays in LocalDatabase`() {
+        let statement = /"(SET (GLOBAL|SESSION)|SELECT @@|SHOW [A-Z]{3}|(START|STOP|RESET) (SLAVE|MASTER)|CHANGE MASTER|FLUSH |PURGE |KILL )/
+        // Sessions run their clients' SQL, and a consistency check reads tables over a connection of its own.
+        let exempt = [
+            "Sources/MariaDB/", "Sources/Sessions/", "Sources/Protocols/", "Sources/Control/ConsistencyCheck", "Sources/Control/TableChecksums",
+        ]
+        for module in Module.shipped where !exempt.contains(where: module.path.hasPrefix) {
+            for file in module.files {
+                let found = file.lines.filter { $0.contains(".control.quer") || $0.contains("\"") && $0.contains(statement) }
+                #expect(found.isEmpty, "\(file.path)")
             }
         }
     }
 
-    @Test func `every folder of tests runs in a tier`() throws {
+    @Test func `every test target runs in a tier`() throws {
         let script = try String(contentsOf: root.appending(path: "scripts/test.sh"), encoding: .utf8)
-        let folders = try FileManager.default.contentsOfDirectory(atPath: root.appending(path: "Tests").path).filter { $0.hasSuffix("Tests") }
-        #expect(folders.count > 20)
-        for folder in folders { #expect(script.contains(folder), "scripts/test.sh runs no \(folder)") }
+        let directories = try FileManager.default.contentsOfDirectory(atPath: root.appending(path: "Tests").path).filter { $0.hasSuffix("Tests") }
+        #expect(Set(directories) == Set(Module.all.filter { $0.kind == "tests" }.map(\.name)))
+        for directory in directories { #expect(script.contains(directory), "scripts/test.sh does not run \(directory)") }
     }
 
-    @Test func `files stay under 400 lines`() throws {
-        for folder in ["Sources", "Benchmarks", "Simulator", "Campaign", "Suite"] {
-            for file in try sources(under: root.appending(path: folder)) {
-                #expect(file.lines.count <= 400, "\(file.path) has \(file.lines.count) lines")
-            }
-        }
-    }
-
-    @Test func `nothing escapes quotes by characters, which hide a quote beside a combining mark`() throws {
+    @Test func `quotes are not escaped by character, which misses a quote next to a combining mark`() {
         let banned = ["`", "'", #"\""#, #"\\"#].map { "replacing(\"\($0)\"" }
-        for file in try sources(under: root.appending(path: "Sources")) {
-            for line in file.lines where line.contains("replacing(") && banned.contains(where: { line.contains($0) }) {
-                Issue.record("\(file.path): use Quoting for \(line)")
-            }
+        for file in Module.shipped.flatMap(\.files) { #expect(!banned.contains(where: file.text.contains), "\(file.path): use Quoting") }
+    }
+
+    @Test func `the code has no forced unwrapping of errors or casts, no sleep and no unfinished work`() {
+        let banned = ["try!", " as! ", "fatalError(", "TODO", "FIXME", "XXX", "Thread.sleep", "usleep("]
+        for file in Module.all.filter({ $0.kind != "tests" && $0.name != "TestSupport" && $0.name != "Fuzz" }).flatMap(\.files) {
+            #expect(banned.filter(file.text.contains) == [], "\(file.path)")
         }
     }
 
-    @Test func `sources hold no trap on input and no loose end`() throws {
-        let banned = ["try!", " as! ", "fatalError(", "TODO", "FIXME", "XXX", "Thread.sleep", "usleep("]
-        for folder in ["Sources", "Benchmarks", "Simulator", "Campaign", "Suite"] {
-            for file in try sources(under: root.appending(path: folder)) {
-                for (number, line) in file.lines.enumerated() {
-                    for word in banned where line.contains(word) { Issue.record("\(file.path):\(number + 1) holds \(word)") }
-                }
-            }
+    @Test func `the node's role is never cast down`() {
+        for file in Module.shipped.flatMap(\.files) {
+            #expect(
+                !file.lines.contains { $0.contains("Role") && $0.contains(/\b(as\??|is) (any )?(Master|Slave|Witness|Following)Role\b/) },
+                "\(file.path)")
         }
     }
 }

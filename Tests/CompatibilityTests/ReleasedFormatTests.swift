@@ -1,12 +1,14 @@
 import ClusterModel
 import Consensus
+import DataDirectory
 import EventLoop
 import Foundation
 import MariaDBConnector
 import NodeConfig
-import NodeStorage
+import PeerProtocol
 import PeerTransport
 import Replication
+import ReplicationLog
 import TableChecksums
 import Telemetry
 import Testing
@@ -30,7 +32,7 @@ import Testing
         let (one, two) = (try #require(NodeID(rawValue: 1)), try #require(NodeID(rawValue: 2)))
         let (early, late) = (Position(GTID("0-1-5")), Position(GTID("0-258-9")))
         let (nonce, proof) = ([UInt8](repeating: 7, count: 32), [UInt8](repeating: 9, count: 32))
-        let node = NodeStatus(id: two, role: .slave, address: "h:7002", state: "streaming", received: late, applied: early, lagMs: 6, lastSeenMs: nil)
+        let node = NodeStatus(id: two, role: .slave, address: "h:7002", state: .streaming, received: late, applied: early, lagMs: 6, lastSeenMs: nil)
         let challenge = Frame.Challenge(
             cluster: "ddb", master: one, epoch: Epoch(rawValue: 2), secured: true, nonce: nonce + String(repeating: "a", count: 32).utf8)
         return [
@@ -39,7 +41,7 @@ import Testing
             "welcome": .welcome(.init(id: two, proof: proof)), "refused": .refused(LinkRefusal(.notMaster, "no", master: "h:7001")),
             "resume": .resume([early, late].compactMap(\.gtid)), "events": .events([1, 2, 3]), "gone": .gone("purged"),
             "heartbeat": .heartbeat(.init(position: late, committed: .upTo(early), number: 3, clockMs: 4, nodes: [node])),
-            "ack": .ack(.init(received: late, applied: early, state: "streaming", heartbeat: 3, members: "2.7", taken: 8)),
+            "ack": .ack(.init(received: late, applied: early, state: .streaming, heartbeat: 3, members: "2.7", taken: 8)),
             "packedEvents": .packedEvents(count: 9, [1, 2, 3]), "committed": .committed(.all), "snapshotWanted": .snapshotWanted(.physical),
             "logicalSnapshotWanted": .snapshotWanted(.logical), "snapshotQueued": .snapshotQueued(ahead: 1),
             "snapshotData": .snapshotData([1, 2, 3]),
@@ -90,33 +92,15 @@ import Testing
     @Test func `every peer request is understood and written the same way`() throws {
         for line in try lines("requests.txt") {
             let fields: [String?] = line.dropFirst().map { $0 == "NULL" ? nil : $0 == "EMPTY" ? "" : $0 }
-            let written: [String?]? =
-                switch line[0] {
-                case "election": ElectionAsk(fields)?.fields
-                case "vote-reply": VoteReply(fields)?.fields
-                case "standing-reply": PeerStanding(fields)?.fields
-                case "inquiry": Inquiry(fields)?.fields
-                case "kill": SessionKill(fields)?.fields
-                default: VerifyRequest(fields)?.fields
-                }
+            let written: [String?]? = line[0].hasSuffix("-reply") ? ElectionReply(fields)?.fields : PeerRequest(fields)?.fields
             #expect(written == fields, "\(line)")
         }
     }
 
     @Test func `every forwarded request is understood and written the same way`() throws {
-        #expect(ForwardedReply.version == 5)
+        #expect(ForwardingGreeting.version == 5)
         for (name, packed) in try bytes("forwarded-requests.txt") {
-            let written: [UInt8]? =
-                switch ClientRequest(packed: packed) {
-                case .statement(let sql, let form): ClientRequest.packed(sql, form)
-                case .begin(let options, let isExact): ClientRequest.packed(options, isExact: isExact)
-                case .closeCursor(let statement): ClientRequest.packed(closingCursor: statement)
-                case .filePart(let bytes): ClientRequest.packed(file: bytes)
-                case .interruption: ClientRequest.packedInterruption
-                case .mark(let id): ClientRequest.packed(marking: id)
-                default: nil
-                }
-            #expect(written == packed, "\(name)")
+            #expect(ClientRequest(packed: packed)?.packed == packed, "\(name)")
         }
     }
 

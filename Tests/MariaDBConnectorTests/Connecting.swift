@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import MariaDBConnector
 import MySQLProtocol
@@ -16,7 +17,7 @@ struct Outcome: Sendable {
     var columns: [ColumnDefinition] = []
     var rows: [[[UInt8]?]] = []
     var rowCount = 0
-    var ends: [ResultSummary] = []
+    var ends: [ResultEnd] = []
     var error: DatabaseError?
 
     var text: [[String?]] { rows.map { $0.map { $0.map { String(decoding: $0, as: UTF8.self) } } } }
@@ -24,6 +25,7 @@ struct Outcome: Sendable {
 
 /// Gathers what a request gives back, and does at each step what a test asks for.
 @LoopActor final class Gatherer: ResultSink {
+    private(set) var isFull = false
     var outcome = Outcome()
     /// Rows beyond this are only counted.
     var rowsKept = 1000
@@ -40,17 +42,17 @@ struct Outcome: Sendable {
         onColumns?()
     }
 
-    func row(_ row: borrowing ResultRow) -> Bool {
+    func row(_ row: borrowing ResultRow) {
         outcome.rowCount += 1
         if outcome.rowCount <= rowsKept {
             var fields: [[UInt8]?] = []
             row.forEachField { fields.append($0.map { Array($0) }) }
             outcome.rows.append(fields)
         }
-        return onRow?(outcome.rowCount) ?? true
+        isFull = onRow?(outcome.rowCount) == false
     }
 
-    func ended(_ summary: ResultSummary) {
+    func ended(_ summary: ResultEnd) {
         outcome.ends.append(summary)
         onEnded?()
         if !summary.more { whenOver?(outcome) }

@@ -1,3 +1,4 @@
+import LocalDatabase
 import ClusterModel
 import Glibc
 import MariaDBServer

@@ -1,5 +1,7 @@
 import ClusterModel
 import Glibc
+import LocalDatabase
+import MySQLProtocol
 import Synchronization
 import SystemIO
 import Testing

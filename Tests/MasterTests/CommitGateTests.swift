@@ -1,6 +1,7 @@
 import ClusterModel
 import Consensus
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeCore
 import PeerTransport

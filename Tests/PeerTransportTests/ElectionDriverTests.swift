@@ -1,10 +1,11 @@
 import ClusterModel
 import Consensus
+import DataDirectory
 import EventLoop
 import Glibc
 import NodeConfig
 import NodeCore
-import NodeStorage
+import PeerProtocol
 import PeerTransport
 import TestSupport
 import Testing
@@ -52,7 +53,7 @@ import Testing
         let id = try node(number)
         let request = VoteRequest(kind: .vote, epoch: Epoch(rawValue: epoch), logEnd: .start, stamp: host.configuration.stamp)
         return try await onLoop { _ in
-            driver.answer(ElectionAsk.vote(request).fields, from: id, uuid: "u\(number)")?.lazy.compactMap(VoteReply.init).first
+            driver.answer(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }.first
         }
     }
 
@@ -88,22 +89,22 @@ import Testing
             let away = made.path + ".away"
             let master = try node(2)
             #expect(rename(made.path, away) == 0)
-            let refused = try await onLoop { _ in driver.answer(ElectionAsk.record(record).fields, from: master, uuid: "u2") }
-            #expect(refused == [["5"]] && host.kept == [])
+            let refused = try await onLoop { _ in driver.answer(.record(record), from: master, uuid: "u2") }
+            #expect(refused == [.epoch(Epoch(rawValue: 5))] && host.kept == [])
             #expect(rename(away, made.path) == 0)
-            let kept = try await onLoop { _ in driver.answer(ElectionAsk.record(record).fields, from: master, uuid: "u2") }
-            #expect(kept == [["5"], ElectionAsk.record(record).fields] && host.kept == [record])
+            let kept = try await onLoop { _ in driver.answer(.record(record), from: master, uuid: "u2") }
+            #expect(kept == [.epoch(Epoch(rawValue: 5)), .record(record)] && host.kept == [record])
         }
     }
 
     @Test func `another folder under a member's id has no say`() async throws {
         try await withDriver([1, 2, 3]) { driver, host, made in
-            let ask = ElectionAsk.leads(Epoch(rawValue: 9), byForce: false).fields
+            let ask = ElectionRequest.leads(Epoch(rawValue: 9), byForce: false)
             let master = try node(2)
             let told = try await onLoop { _ in driver.answer(ask, from: master, uuid: "another") }
-            #expect(told == [ElectionAsk.members(made.context.membership.text).fields])
+            #expect(told == [.members(made.context.membership.text)])
             #expect(driver.leader == nil && host.followed == [])
-            #expect(try await onLoop { _ in driver.answer(ask, from: master, uuid: "u2") } == [["9"]])
+            #expect(try await onLoop { _ in driver.answer(ask, from: master, uuid: "u2") } == [.epoch(Epoch(rawValue: 9))])
             #expect(driver.leader == master && host.followed.last == .some(master))
         }
     }

@@ -72,7 +72,7 @@ private func wire(_ frame: Frame) throws -> Frame {
         #expect(pair.slave.resume(ends) == [.send(.resume(ends))])
         #expect(pair.master.received(.resume(ends), nowMs: 0) == [.resume(ends)])
         let common = Position(GTID("0-257-7"))
-        let ack = Frame.Ack(received: common, applied: .start, state: "streaming", heartbeat: 0)
+        let ack = Frame.Ack(received: common, applied: .start, state: .streaming, heartbeat: 0)
         #expect(pair.slave.progressed(ack).isEmpty, "nothing is acknowledged before the logs are known to be one")
         #expect(pair.slave.received(.resumeAt(common), nowMs: 0) == [.resumeAt(common)])
         #expect(pair.slave.progressed(ack).isEmpty)
@@ -242,7 +242,7 @@ private func wire(_ frame: Frame) throws -> Frame {
     }
 
     @Test func `frames out of turn end the link`() throws {
-        for frame in [Frame.resume([]), .ack(Frame.Ack(received: .start, applied: .start, state: "x", heartbeat: 5)), .events([1]), .gone("x")] {
+        for frame in [Frame.resume([]), .ack(Frame.Ack(received: .start, applied: .start, state: .other("x"), heartbeat: 5)), .events([1]), .gone("x")] {
             var pair = try Pair()
             #expect(pair.master.received(frame, nowMs: 0).contains { if case .close = $0 { true } else { false } })
         }
@@ -331,13 +331,13 @@ private func wire(_ frame: Frame) throws -> Frame {
         .snapshotDone(Frame.SnapshotDone(bytes: 3, digest: [UInt8](repeating: 6, count: 16), position: Position(GTID("0-1-9")))),
         .ack(
             Frame.Ack(
-                received: Position(GTID("0-1-9")), applied: Position(GTID("0-1-8")), state: "streaming", heartbeat: 5, members: "3.1", taken: 1 << 40)
+                received: Position(GTID("0-1-9")), applied: Position(GTID("0-1-8")), state: .streaming, heartbeat: 5, members: "3.1", taken: 1 << 40)
         ),
         .heartbeat(
             Frame.Heartbeat(
                 position: Position(GTID("0-1-9")), committed: .upTo(Position(GTID("0-1-8"))), number: 77, clockMs: 12,
                 nodes: NodeID(rawValue: 3).map {
-                    [NodeStatus(id: $0, role: .slave, address: "h:1", state: "away", received: .start, applied: .start, lagMs: nil, lastSeenMs: 4)]
+                    [NodeStatus(id: $0, role: .slave, address: "h:1", state: .away, received: .start, applied: .start, lagMs: nil, lastSeenMs: 4)]
                 } ?? [])),
     ]
 

@@ -71,7 +71,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
             for case .send(let hello) in slave.received(challenge, nowMs: 0) { _ = master.received(hello, nowMs: 0) }
         }
         for case .send(let welcome) in master.admitted(two) { _ = slave.received(welcome, nowMs: 0) }
-        let ack = Frame.Ack(received: .start, applied: .start, state: "taking-snapshot", heartbeat: 1)
+        let ack = Frame.Ack(received: .start, applied: .start, state: .takingSnapshot, heartbeat: 1)
         #expect(slave.progressed(ack).isEmpty)
         slave.watch()
         #expect(slave.progressed(ack) == [.send(.ack(ack))])
@@ -84,7 +84,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 }
 
 @Suite struct SnapshotDonorsTests {
-    private func node(_ id: UInt32, _ applied: UInt64, _ state: String = "streaming", role: NodeKind = .slave) throws -> NodeStatus {
+    private func node(_ id: UInt32, _ applied: UInt64, _ state: MemberState = .streaming, role: NodeKind = .slave) throws -> NodeStatus {
         NodeStatus(
             id: try #require(NodeID(rawValue: id)), role: role, address: "h:\(id)", state: state, received: at(applied), applied: at(applied),
             lagMs: 0, lastSeenMs: 0)
@@ -97,17 +97,17 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test func `slaves are asked first, the most advanced of them before the others, and the master last`() throws {
-        let nodes = [try node(1, 50, "serving", role: .master), try node(2, 47), try node(3, 49, "catching-up"), try node(4, 47), try node(9, 49)]
+        let nodes = [try node(1, 50, .serving, role: .master), try node(2, 47), try node(3, 49, .catchingUp), try node(4, 47), try node(9, 49)]
         #expect(try order(nodes) == [3, 2, 4, 1])
         #expect(try order(nodes, sparesMaster: false) == [1])
     }
 
     @Test func `a slave that holds less than the asking node, or is far behind, or is not well, is not asked`() throws {
-        let master = try node(1, 20_000, "serving", role: .master)
+        let master = try node(1, 20_000, .serving, role: .master)
         #expect(try order([master, try node(2, 15_000), try node(3, 14_999)], floor: at(15_000)) == [2, 1])
         #expect(try order([master, try node(2, 9_999), try node(3, 10_000)]) == [3, 1])
         for state in ["away", "taking-snapshot", "needs-snapshot", "apply-failed", "database-down", "joining"] {
-            #expect(try order([master, try node(2, 19_999, state)]) == [1])
+            #expect(try order([master, try node(2, 19_999, MemberState(name: state))]) == [1])
         }
     }
 

@@ -5,7 +5,9 @@ import EventLoop
 import MariaDBConnector
 import Replication
 
-@testable import NodeStorage
+@testable import DataDirectory
+@testable import ReplicationLog
+
 @testable import Slave
 
 /// Fills a journal from a server's binlog, event by event.

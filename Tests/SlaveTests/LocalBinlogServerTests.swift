@@ -9,7 +9,9 @@ import Replication
 import TestSupport
 import Testing
 
-@testable import NodeStorage
+@testable import DataDirectory
+@testable import ReplicationLog
+
 @testable import Slave
 
 @Suite(.serialized)

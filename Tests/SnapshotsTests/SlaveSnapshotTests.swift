@@ -1,7 +1,7 @@
 import ClusterModel
 import EventLoop
-import NodeStorage
 import Replication
+import ReplicationLog
 import Snapshots
 import TestSupport
 import Testing
@@ -32,7 +32,7 @@ import TextProtocol
     private func status(_ number: UInt32, _ role: NodeKind, _ position: Position) throws -> NodeStatus {
         let id = try #require(NodeID(rawValue: number))
         return NodeStatus(
-            id: id, role: role, address: "127.0.0.1:1", state: "streaming", received: position, applied: position, lagMs: 0, lastSeenMs: 0)
+            id: id, role: role, address: "127.0.0.1:1", state: .streaming, received: position, applied: position, lagMs: 0, lastSeenMs: 0)
     }
 
     private func withSnapshot(_ body: (SlaveSnapshot, Slave) async throws -> Void) async throws {

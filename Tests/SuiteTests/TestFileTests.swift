@@ -1,4 +1,5 @@
 import SuiteCore
+import TableChecksums
 import Testing
 
 @Suite struct TestFileTests {

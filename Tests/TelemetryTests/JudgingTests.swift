@@ -10,7 +10,7 @@ import Testing
         let members = all.map { Member(id: $0, uuid: "\($0)", address: NodeAddress(host: "a", port: 1), kind: $1 == "voting" ? .witness : .voter) }
         let nodes = all.map { id, state in
             NodeStatus(
-                id: id, role: .slave, address: "a:1", state: state == "silent" ? "streaming" : state, received: .start, applied: .start, lagMs: 0,
+                id: id, role: .slave, address: "a:1", state: state == "silent" ? .streaming : MemberState(name: state), received: .start, applied: .start, lagMs: 0,
                 lastSeenMs: state == "silent" ? 1001 : 0)
         }
         let configuration = Configuration(stamp: Configuration.unknown.stamp, members: members)
@@ -29,7 +29,7 @@ import Testing
 
     @Test func `a slave that does not know its lag is too far behind`() {
         var node = NodeReport()
-        (node.role, node.isServing, node.lagMs) = ("slave", true, 1500)
+        (node.role, node.isServing, node.lagMs) = (.slave, true, 1500)
         #expect(["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false])
         #expect(["16kB", "10", "", "-1", "1e3", "99999999999TB"].map { LagLimit($0) } == [.bytes(16384), .bytes(10), nil, nil, nil, nil])
         #expect(NodeReport(rows: node.rows) == node)

@@ -1,12 +1,13 @@
 import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import Logging
 import MariaDBConnector
 package import NodeConfig
 package import NodeCore
 import NodeLogging
-import NodeStorage
 
 /// What a part of a node is given, in a folder of its own: node 1 of a cluster whose nodes `n` have folders `u<n>`.
 @LoopActor package final class TestContext {
@@ -50,16 +51,16 @@ import NodeStorage
         guard server != nil else { return made }
         let context = made.context
         _ = try await answer("the database") { (loop, done: @escaping @LoopActor (Bool) -> Void) in
-            let database = try NodeDatabase(loop, kept, context.directory, log: log) { if case .up = $0 { done(true) } }
-            context.database = database
-            database.start(NodeDatabase.ServerStart(role: .master, serverID: 1))
+            let database = try DatabaseServer(loop, kept, directory: context.directory.path, log: log) { if case .up = $0 { done(true) } }
+            context.database.server = database
+            database.start(DatabaseServer.ServerStart(role: .master, serverID: 1))
         }
-        context.control.use(context.administrator)
+        context.database.control.use(context.administrator)
         return made
     }
 
     package func end() {
-        context.control.use(nil)
-        context.database?.stop()
+        context.database.control.use(nil)
+        context.database.server?.stop()
     }
 }

@@ -1,4 +1,5 @@
 package import ClusterModel
+import LocalDatabase
 import EventLoop
 import Glibc
 package import MariaDBConnector

@@ -6,7 +6,7 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
 
 @Suite struct ReplyWriterTests {
     @Test func `a statement's reply is one line of fields`() {
-        let fields = StatementFields(affected: 1, insertID: .max, warnings: 12, gtid: position)
+        let fields = ResultEnd(affected: 1, insertID: .max, warnings: 12, position: position)
         #expect(written { $0.ok(fields, into: &$1) } == "OK affected=1 insert_id=18446744073709551615 warnings=12 gtid=0-1-42\n")
         #expect(
             written(.json) { $0.ok(fields, into: &$1) }
@@ -14,8 +14,8 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
     }
 
     @Test func `a position that is not known is left out`() {
-        #expect(written { $0.ok(StatementFields(), into: &$1) } == "OK affected=0 insert_id=0 warnings=0\n")
-        #expect(written(.json) { $0.ok(StatementFields(), into: &$1) } == #"{"ok":{"affected":0,"insert_id":0,"warnings":0}}"# + "\n")
+        #expect(written { $0.ok(ResultEnd(), into: &$1) } == "OK affected=0 insert_id=0 warnings=0\n")
+        #expect(written(.json) { $0.ok(ResultEnd(), into: &$1) } == #"{"ok":{"affected":0,"insert_id":0,"warnings":0}}"# + "\n")
     }
 
     @Test func `commands are answered as the protocol says`() throws {
@@ -141,12 +141,6 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         #expect(jsonValue([0xE6, 0xBC], .text) == "\"\u{FFFD}\u{FFFD}\"")
     }
 
-    @Test func `help lists every command`() {
-        let help = written { $0.help(into: &$1) }
-        #expect(help.hasPrefix("ROWS command\twhat\n.ping\t"))
-        #expect(help.hasSuffix("\\. rows=\(CommandHelp.all.count) warnings=0\n"))
-        #expect(!help.contains(".link"))
-    }
 }
 
 extension RowsWriter {

@@ -56,7 +56,7 @@ import TextProtocol
     }
 
     @Test(arguments: [
-        (".ping", Command.ping), (".role", .role), (".status", .status), (".nodes ", .nodes), (".reset", .reset), (".help", .help),
+        (".ping", Command.ping), (".role", .role), (".status", .admin(.status)), (".nodes ", .admin(.nodes)), (".reset", .reset), (".help", .help),
         (".quit", .quit), (".format tsv", .format(.tsv)), (".format\t json ", .format(.json)), (".link 3", .link(version: 3)),
         (".forwarded 3 2", NodeID(rawValue: 3).map { .forwarded(by: $0, version: 2) } ?? .ping),
         (".wait 0-1-42", .wait(Position(GTID(domain: 0, server: 1, sequence: 42)), milliseconds: nil)),
@@ -64,7 +64,7 @@ import TextProtocol
         (".wait -", .wait(.start, milliseconds: nil)),
         (".auth app s3cret", .auth(user: Array("app".utf8), password: Array("s3cret".utf8))),
         (".auth app two words ", .auth(user: Array("app".utf8), password: Array("two words ".utf8))),
-        (".verify ", .verify(.all)), (".peer 1", .peer(version: 1)),
+        (".verify ", .admin(.verify(.all))), (".peer 1", .peer(version: 1)),
         (".auth app ", .auth(user: Array("app".utf8), password: [])),
     ])
     func `a command reads as it is written`(line: String, command: Command) {
@@ -81,7 +81,7 @@ import TextProtocol
             ("shop", "shop", nil), (" shop.users ", "shop", "users"), ("`a.b`.`c ``d`", "a.b", "c `d"), ("`a b`", "a b", nil), ("ä.`x`", "ä", "x"),
         ] as [(String, String, String?)])
     func `what to verify is named as in SQL`(text: String, database: String, table: String?) throws {
-        guard case .command(.verify(let scope)) = try #require(requests(".verify \(text)\n").first) else {
+        guard case .command(.admin(.verify(let scope))) = try #require(requests(".verify \(text)\n").first) else {
             Issue.record("no command")
             return
         }

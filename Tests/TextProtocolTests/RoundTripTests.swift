@@ -76,7 +76,7 @@ import TextProtocol
 
 /// A reply to write, and what is to be read of it.
 private enum Reply {
-    case ok(StatementFields)
+    case ok(ResultEnd)
     case error(ReplyError)
     case rows([Column], [[[UInt8]?]], failed: ReplyError?)
 
@@ -85,7 +85,7 @@ private enum Reply {
     static func any(_ dice: inout Dice) -> Reply {
         let error = ReplyError(number: 1205, state: "HY000", message: bytes(#"no "end":{ or ],"end":{ here"#))
         switch Int.random(in: 0..<4, using: &dice) {
-        case 0: return .ok(StatementFields(affected: dice.next(), insertID: 0, warnings: 1, gtid: Bool.random(using: &dice) ? gtid : nil))
+        case 0: return .ok(ResultEnd(affected: dice.next(), insertID: 0, warnings: 1, position: Bool.random(using: &dice) ? gtid : nil))
         case 1: return .error(Bool.random(using: &dice) ? error : ReplyError(.notReady, "ask again"))
         default:
             let width = Int.random(in: 1...4, using: &dice)
@@ -118,7 +118,7 @@ private enum Reply {
 
     var expected: [Seen] {
         switch self {
-        case .ok(let fields): [.ok(affected: String(fields.affected), gtid: fields.gtid?.description)]
+        case .ok(let fields): [.ok(affected: String(fields.affected), gtid: fields.position?.description)]
         case .error(let error): [.error(code: error.word, message: text(error.message))]
         case .rows(let columns, let rows, let failed):
             [.columns(columns.map { text(Array($0.name)) })] + rows.map { .row($0) }

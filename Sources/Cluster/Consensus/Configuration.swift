@@ -83,3 +83,12 @@ package struct Configuration: Hashable, Sendable {
     /// requires the operator's consent. A witness counts as a voter but stores nothing, so it never counts as a copy.
     package func allowsFailover(copies: Int, mayLoseWrites: Bool) -> Bool { mayLoseWrites || copies + majority > voters.count }
 }
+
+extension ConfigurationStamp {
+    /// `epoch.version`
+    package init?(text: some StringProtocol) {
+        let parts = text.split(separator: ".").compactMap { UInt64($0) }
+        guard parts.count == 2 else { return nil }
+        self.init(epoch: Epoch(rawValue: parts[0]), version: parts[1])
+    }
+}

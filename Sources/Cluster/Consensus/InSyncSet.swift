@@ -116,3 +116,17 @@ package struct InSyncSet: Equatable, Sendable {
         quorum.position(of: node) >= max(quorum.watermark, begun)
     }
 }
+
+extension InSyncRecord {
+    /// `epoch.number:id,id`
+    package var text: String { "\(epoch).\(number):" + members.map { "\($0)" }.joined(separator: ",") }
+
+    package init?(text: String) {
+        let parts = text.split(separator: ":")
+        guard parts.count == 2, let stamp = ConfigurationStamp(text: parts[0]) else { return nil }
+        let words = parts[1].split(separator: ",")
+        let members = words.compactMap { NodeID($0) }
+        guard members.count == words.count else { return nil }
+        self.init(epoch: stamp.epoch, number: stamp.version, members: members)
+    }
+}

@@ -1,9 +1,11 @@
 package import ClusterModel
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 package import NodeCore
 import NodeLogging
 package import Replication
+import ReplicationLog
 
 /// Reads the end of the master's binlog once and shares it among all slaves that are caught up.
 @LoopActor package final class BinlogFanout {
@@ -94,14 +96,14 @@ package import Replication
     private func begin(after position: Position) {
         ring = EventRing(after: position, bytesMax: Self.ringBytesMax)
         (isPaused, gap) = (false, nil)
+        var reader = BinlogStream.Reader(take: { [weak self] in self?.take($0, $1, $2) ?? false }, gone: { [weak self] in self?.gone($0) })
+        reader.holdsCommits = holdsCommits
+        reader.readsAhead = { [weak self] in self?.readsAhead ?? false }
+        reader.synced = { [weak self] in self?.reached?($0) }
+        reader.skipped = { [weak self] in self?.gap = $0 }
+        reader.mayBegin = mayBegin
         // Use this node's ID as the reader's server ID. It differs from every slave's, so a slave's own reader cannot displace this one.
-        stream = BinlogStream(
-            context, after: position, serverID: context.id.rawValue, gathers: !holdsCommits,
-            BinlogStream.Reader(
-                take: { [weak self] in self?.take($0, $1, $2) ?? false }, holdsCommits: holdsCommits,
-                readsAhead: { [weak self] in self?.readsAhead ?? false },
-                synced: { [weak self] in self?.reached?($0) }, skipped: { [weak self] in self?.gap = $0 }, mayBegin: mayBegin,
-                gone: { [weak self] in self?.gone($0) }))
+        stream = BinlogStream(context.replicationLog, after: position, serverID: context.id.rawValue, gathers: !holdsCommits, reader)
         if let limit = context.applied.limit { stream?.release(upTo: limit) }
     }
 

@@ -2,13 +2,13 @@ package import ClusterModel
 package import Consensus
 import DequeModule
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 import NodeCore
 import NodeLogging
 import Replication
 import Telemetry
-import TextProtocol
 
 /// Blocks the master's commits until a quorum has them on disk: counts the slaves' acknowledgements and makes the database wait for that
 /// count.
@@ -72,6 +72,15 @@ import TextProtocol
         case .open, .arming: false
         }
     }
+    /// Whether the database must make commits wait. Nil while that is being configured, and if the database cannot do it.
+    package var requiresSemiSync: Bool? {
+        switch state {
+        case .open: isWanted ? nil : false
+        case .armed: true
+        case .arming, .afterCommit: nil
+        }
+    }
+
     package var watermark: Position { isWanted ? tracker.watermark : context.applied.value }
     package var trackedWatermark: Position { tracker.watermark }
     var ownDurable: Position { tracker.position(of: context.id) }
@@ -88,7 +97,7 @@ import TextProtocol
         guard isWanted else {
             guard context.settings.database.mode == .external else { return done(nil) }
             // If an earlier run left semi-sync enabled, nothing would acknowledge the commits.
-            return context.control.query("SET GLOBAL rpl_semi_sync_master_enabled=OFF") { _ in done(nil) }
+            return context.database.setSemiSync(false) { _ in done(nil) }
         }
         arm(after: binlog) { [self] problem in
             if let problem { return done(problem) }
@@ -118,15 +127,10 @@ import TextProtocol
         return "This master serves once \(copies) nodes hold what it has (\(tail)); they are known to hold \(tracker.watermark)."
     }
 
-    private static let settings = [
-        "SET GLOBAL rpl_semi_sync_master_wait_point=AFTER_SYNC", "SET GLOBAL rpl_semi_sync_master_timeout=4294967295",
-        "SET GLOBAL rpl_semi_sync_master_wait_no_slave=ON", "SET GLOBAL rpl_semi_sync_master_enabled=ON",
-    ]
-
     private func arm(after position: Position, done: @escaping @LoopActor (String?) -> Void) {
         state = .arming
         context.applied.limit = tracker.watermark
-        context.control.queries(Self.settings) { [self] result in
+        context.database.setSemiSync(true) { [self] result in
             // A node was removed in the meantime, and a statement queued after these disables semi-sync again.
             guard isWanted else { return done(nil) }
             switch result {
@@ -177,9 +181,9 @@ import TextProtocol
     private func armRunning() {
         // After closing, this would set a limit on the applied position that is never lifted.
         guard !isClosed else { return }
-        context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
+        context.database.readPositions { [self] result in
             guard !isClosed, isWanted, isDatabaseUp, state == .open else { return }
-            let position = (try? result.get()).flatMap { Position(list: $0["binlog"] ?? "") } ?? context.applied.value
+            let position = (try? result.get().binlog) ?? context.applied.value
             arm(after: position) { [self] problem in
                 guard let problem else { return }
                 context.log.error(problem)
@@ -213,7 +217,7 @@ import TextProtocol
         // The slaves stop waiting for the commit position too, and are notified immediately if that changes again.
         moved?()
         guard isDatabaseUp else { return }
-        context.control.query("SET GLOBAL rpl_semi_sync_master_enabled=OFF") { _ in }
+        context.database.setSemiSync(false)
     }
 
     // MARK: Counting

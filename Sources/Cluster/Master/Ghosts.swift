@@ -5,7 +5,6 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 import PeerTransport
-import TextProtocol
 
 /// Handling of members that have no link to the master.
 extension MasterRole {

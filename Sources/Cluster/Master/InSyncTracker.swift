@@ -1,10 +1,12 @@
 package import ClusterModel
 import Consensus
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 import NodeCore
 import NodeLogging
+import PeerProtocol
 import PeerTransport
 
 /// The leader's side of a witness: tracks the in-sync set, has the witness record it, and determines which nodes must hold a write.
@@ -56,12 +58,11 @@ import PeerTransport
         // A witness that has not stored the member list could not vote.
         guard master.membershipDriver.installedBy.contains(witness) else { return }
         isReadingPosition = true
-        context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [weak self] result in
+        context.database.readPositions { [weak self] result in
             guard let self else { return }
             self.isReadingPosition = false
             guard self.isLeading, self.machine == nil, self.configuration.witness != nil, self.master.gate.isHolding,
-                case .success(let found) = result,
-                let end = Position(list: found["binlog"] ?? "")
+                let end = try? result.get().binlog
             else { return }
             self.machine = InSyncSet(own: self.context.id, epoch: self.master.epoch, begun: end, configuration: self.configuration)
             self.review()
@@ -112,18 +113,16 @@ import PeerTransport
     private func ask() {
         guard !isAsking, let pending = machine?.pending, let witness = configuration.witness else { return }
         isAsking = true
-        host.elections.ask(witness, .record(pending)) { [weak self] rows in
+        host.elections.ask(witness, .record(pending)) { [weak self] replies in
             guard let self else { return }
             self.isAsking = false
-            if let rows, self.isLeading { self.answered(rows) }
+            if let replies, self.isLeading { self.answered(replies) }
         }
     }
 
-    private func answered(_ rows: [[String?]]) {
-        if let epoch = rows.first?.first.flatMap({ $0 }).flatMap({ Epoch(told: $0) }), epoch > master.epoch {
-            return host.elections.saw(epoch)
-        }
-        guard rows.count > 1, case .record(let kept)? = ElectionAsk(rows[1]) else { return }
+    private func answered(_ replies: [ElectionReply]) {
+        if let epoch = replies.epoch, epoch > master.epoch { return host.elections.saw(epoch) }
+        guard let kept = replies.record else { return }
         if machine?.pending == kept {
             perform(machine?.recorded(kept) ?? [])
         } else {

@@ -5,7 +5,6 @@ package import NodeCore
 package import PeerTransport
 package import Snapshots
 package import SystemIO
-package import TextProtocol
 
 /// The services and callbacks that the master role needs from its node.
 @LoopActor package protocol LeadingHost: AnyObject {

@@ -1,17 +1,18 @@
 package import ClusterModel
 package import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 package import NodeCore
 import NodeLogging
-package import NodeStorage
 import PeerTransport
 package import Replication
+package import ReplicationLog
 package import Slave
 import Snapshots
 import SystemIO
-package import TextProtocol
 
 /// The leader's role: admits slaves, ships the log and heartbeats to them, and serves clients once the database has applied the whole log.
 @LoopActor package final class MasterRole: ActiveRole {
@@ -47,7 +48,6 @@ package import TextProtocol
     private var lastHeartbeatPosition = Position.start
     /// Each member's last known received position.
     package var received: [NodeID: Position] = [:]
-    package private(set) lazy var purge = BinlogPurge(context) { [unowned self] in dataNodes.map { received[$0.id] ?? .start }.min() ?? .start }
 
     /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
     ///
@@ -62,8 +62,7 @@ package import TextProtocol
         gate = CommitGate(host, fanout, marker: begun?.0.marker)
         membershipDriver = MembershipDriver(host, gate)
         rounds = ReadRounds(context.loop) { context.settings.replication.ackTimeoutMs }
-        poll = PositionPoll(
-            context.loop, context.positions, context.applied, variable: "gtid_binlog_pos", idleMs: min(500, context.settings.replication.heartbeatMs))
+        poll = PositionPoll(context.database, as: .master, idleMs: min(500, context.settings.replication.heartbeatMs))
         if let replica, let (machine, actions) = begun {
             takeover = TakeoverDriver(self, machine, actions, replica)
             history = replica.journal.history.led(by: machine.marker.server)
@@ -79,6 +78,7 @@ package import TextProtocol
 
     /// Starts the role. Call once the node has installed it.
     package func begin() {
+        context.replicationLog.beginRetention { [weak self] in self?.lowestReceived ?? .start }
         // This runs in the same loop turn in which the node became leader, so no link can arrive in between.
         do throws(MembershipDriver.Problem) {
             try membershipDriver.begin(marker: takeover.map { Position($0.marker) } ?? .start)
@@ -100,6 +100,8 @@ package import TextProtocol
 
     /// The other members that hold the log or are about to.
     var dataNodes: [Member] { membershipDriver.others.filter { $0.kind != .witness } }
+
+    private var lowestReceived: Position { dataNodes.map { received[$0.id] ?? .start }.min() ?? .start }
 
     func configureGate() {
         if let counted = inSync.counted {
@@ -125,6 +127,7 @@ package import TextProtocol
     func tookOver() {
         oldJournal = takeover?.replica.journal
         takeover = nil
+        context.replicationLog.leaveJournal()
         poll.start()
         for slave in slaves { slave.feed?.journalIsWhole() }
         host.becameMaster()
@@ -146,22 +149,18 @@ package import TextProtocol
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
         if let takeover { return takeover.replica.databaseIsUp(done) }
         do throws(SystemError) { try context.directory.keepWrote() } catch { return done("\(error)") }
-        context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog, @@GLOBAL.gtid_binlog_state AS state") { [weak self] result in
+        context.database.readPositions { [weak self] result in
             guard let self else { return }
             switch result {
-            case .success(let found): self.databaseIsUp(at: Position(list: found["binlog"] ?? "") ?? .start, found["state"] ?? "", done)
+            case .success(let found): self.databaseIsUp(at: found.binlog, found.lastByWriter, done)
             case .failure(let error): done("the database's position could not be read: \(error)")
             }
         }
     }
 
-    private func databaseIsUp(at position: Position, _ state: String, _ done: @escaping @LoopActor (String?) -> Void) {
-        let ends = state.split(separator: ",").compactMap { GTID($0) }.filter { $0.server < WriterID.idleFirst }
-        history = LogHistory(state: ends).led(by: host.serverID)
-        var statements = ["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(host.serverID)"]
-        // The database may have been started with a slave's settings.
-        if context.settings.database.mode == .private { statements += Replica.durability }
-        context.control.queries(statements) { [weak self] result in
+    private func databaseIsUp(at position: Position, _ lastByWriter: [GTID], _ done: @escaping @LoopActor (String?) -> Void) {
+        history = LogHistory(state: lastByWriter.filter { $0.server < WriterID.idleFirst }).led(by: host.serverID)
+        context.database.configureAsMaster(serverID: host.serverID) { [weak self] result in
             guard let self else { return }
             switch result {
             case .success:
@@ -230,7 +229,8 @@ package import TextProtocol
         return member
     }
 
-    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
+    /// Removes a member. Calls `done` once any future master must know of the removal.
+    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<Member, ReplyError>) -> Void) {
         let found: Member
         do throws(ReplyError) { found = try membershipDriver.remove(id) } catch { return done(.failure(error)) }
         context.log.record("a node was removed from the cluster", ["node": "\(id)", "address": "\(found.address)"])
@@ -238,12 +238,7 @@ package import TextProtocol
             slave.refuse("node \(id) was removed from this cluster; to join again it needs an empty data directory")
         }
         received[id] = nil
-        membershipDriver.whenSettled {
-            done(
-                $0
-                    ? .success([.number("removed", UInt64(id.rawValue)), .text("address", found.address.description)])
-                    : .failure(MembershipDriver.unsettled(id)))
-        }
+        membershipDriver.whenSettled { done($0 ? .success(found) : .failure(MembershipDriver.unsettled(id))) }
     }
 
     package func ended(_ slave: SlaveConnection) {
@@ -268,7 +263,7 @@ package import TextProtocol
         // Only the poll sees writes that bypassed this node.
         lag.passed(position, nowMs: EventLoop.nowMs())
         // Keep the commit times while a slave is unreachable. They are needed to compute its lag when it returns.
-        if !nodes().contains(where: { $0.role == .slave && $0.state == "away" }) {
+        if !nodes().contains(where: { $0.role == .slave && $0.state == .away }) {
             lag.applied(byAll: slaves.filter { !$0.isWitness }.map(\.ack.applied).min() ?? position)
         }
         countReachable()
@@ -278,7 +273,7 @@ package import TextProtocol
         sendHeartbeats()
         lookAfterAbsent()
         host.snapshots.tick()
-        if role == .master { purge.tick() }
+        if role == .master { context.replicationLog.purge.tick() }
         retireJournal()
         heartbeatLater()
     }

@@ -1,14 +1,13 @@
 package import ClusterModel
 package import Consensus
+import DataDirectory
 package import EventLoop
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 import PeerTransport
 package import Replication
 package import SystemIO
-package import TextProtocol
 
 /// The master's side of membership: performs the actions of `MemberChanges` and distributes the member list.
 @LoopActor package final class MembershipDriver {

@@ -1,6 +1,7 @@
 import ClusterModel
 import Consensus
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 import NodeCore
@@ -22,8 +23,8 @@ import NodeCore
     func find(for ends: [GTID], of member: Member, _ done: @escaping @LoopActor (Verdict) -> Void) {
         guard let last = ends.last, context.settings.database.mode == .external, !isTakingOver else { return done(verdict(ends, member)) }
         // Sessions that are older than the node log under the server's former id, so the history of the master's start is not enough.
-        context.control.query("SELECT @@GLOBAL.gtid_binlog_state") { result in
-            let state = ((try? result.get().first) ?? "").split(separator: ",").compactMap { GTID($0) }
+        context.database.readPositions { result in
+            let state = (try? result.get().lastByWriter) ?? []
             let isLogged = state.contains { $0.domain == last.domain && $0.server == last.server && $0.sequence >= last.sequence }
             done(isLogged ? .after(Position(last)) : verdict(ends, member))
         }
@@ -37,7 +38,7 @@ import NodeCore
                 "the slave's log, which ends at \(Position(ends.last)), has nothing in common with this master's as far as that is known")
         }
         // A takeover may need a voter's acknowledgement, and there is no snapshot before it ends.
-        guard common == .start, !context.logOrigin.isComplete, !isTakingOver || member.kind == .learner else { return .after(common) }
+        guard common == .start, !context.database.logOrigin.isComplete, !isTakingOver || member.kind == .learner else { return .after(common) }
         return .needsSnapshot("the master's database may hold data that predates its log")
     }
 }

@@ -1,9 +1,10 @@
 import ClusterModel
 import Consensus
+import DataDirectory
 import EventLoop
 import NodeCore
 import NodeLogging
-import NodeStorage
+import PeerProtocol
 import PeerTransport
 
 /// Split-brain detection: a master promoted by force checks whether the members that did not elect it have a master of their own.
@@ -13,9 +14,9 @@ extension MasterRole {
     /// Asks an unreachable member whether it is the leader.
     func lookForRival(_ id: NodeID) {
         guard isOutnumbered, takeover == nil else { return }
-        host.elections.ask(id, .standing) { [weak self] rows in
+        host.elections.ask(id, .standing) { [weak self] replies in
             guard let self, self.host.isLeading(as: self), self.host.elections.isLeader,
-                let answer = rows?.lazy.compactMap(PeerStanding.init).first, answer.leads, answer.id == id
+                let answer = replies?.standing, answer.leads, answer.id == id
             else { return }
             let timeoutMs = self.host.elections.electionTimeoutMs
             guard self.forcedLead.saw(id, electionTimeoutMs: timeoutMs, nowMs: EventLoop.nowMs()) else { return }

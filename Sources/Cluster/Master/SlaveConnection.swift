@@ -1,14 +1,13 @@
 package import ClusterModel
 package import Consensus
+import DataDirectory
 package import Digests
 package import EventLoop
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 import PeerTransport
 package import Replication
-import TextProtocol
 
 /// The master's end of one slave's link: feeds events to the `MasterLink` state machine and performs its actions.
 @LoopActor package final class SlaveConnection: ChannelHandler {
@@ -29,7 +28,7 @@ import TextProtocol
     package private(set) var feed: SlaveFeed?
     /// Whether the peer is a witness, which receives heartbeats but no log.
     private var isAttending = false
-    package private(set) var ack = Frame.Ack(received: .start, applied: .start, state: "joining", heartbeat: 0)
+    package private(set) var ack = Frame.Ack(received: .start, applied: .start, state: .joining, heartbeat: 0)
     /// The reason the log cannot be shipped to the slave, or nil if it can.
     package private(set) var gone: String?
     /// The reason this end closes the link, if known.
@@ -202,14 +201,8 @@ import TextProtocol
         }
     }
 
-    /// The state as the slave reported it.
-    private var stateWord: String { String(ack.state.prefix { $0 != " " }) }
-
     /// The reason the slave's database cannot apply the log, or nil if it reported none.
-    package var applyTrouble: String? {
-        let words = ack.state.split(separator: " ", maxSplits: 1)
-        return words.first == "apply-failed" ? words.dropFirst().first.map(String.init) ?? "its .status says why" : nil
-    }
+    package var applyTrouble: String? { ack.state == .applyFailed ? ack.cause ?? "its .status says why" : nil }
 
     package func refuse(_ words: String) { perform(link.refuse(LinkRefusal(.removed, words))) }
 
@@ -223,7 +216,7 @@ import TextProtocol
     package func status(master position: Position, lag: inout LagTracker) -> NodeStatus? {
         guard let member else { return nil }
         let now = EventLoop.nowMs()
-        let state = gone != nil ? "needs-snapshot" : stateWord
+        let state = gone != nil ? .needsSnapshot : ack.state
         return NodeStatus(
             id: member.id, role: isWitness ? .witness : .slave, address: member.address.description, state: state, received: ack.received,
             applied: ack.applied, lagMs: isWitness ? nil : lag.lagMs(of: ack.applied, master: position, nowMs: now),
@@ -255,6 +248,6 @@ import TextProtocol
 extension Frame.Ack {
     /// Whether the slave's database is down, or not known to be up.
     fileprivate var isWithoutDatabase: Bool {
-        ["joining", "rejoining", "taking-snapshot", "database-down", "database-failed"].contains(state.prefix { $0 != " " })
+        [.joining, .rejoining, .takingSnapshot, .databaseDown, .databaseFailed].contains(state)
     }
 }

@@ -2,8 +2,8 @@ package import ClusterModel
 package import EventLoop
 import NodeConfig
 package import NodeCore
-package import NodeStorage
 import Replication
+package import ReplicationLog
 
 /// Ships the log to one slave: from the fanout while the slave is caught up, otherwise from a dedicated binlog reader, or from the journal
 /// while the master's database has not applied all of it.
@@ -111,15 +111,9 @@ import Replication
 
     private func startDedicatedReader() {
         if let journal, context.administrator == nil, context.settings.database.mode == .private { return readFiles(journal) }
-        own = BinlogStream(
-            context, after: shipped, serverID: serverID, gathers: false,
-            BinlogStream.Reader { [weak self] in
-                self?.send($0, $1, $2) ?? false
-            } isEnough: { [weak self] position in
-                self?.isEnough(position) ?? true
-            } gone: { [weak self] in
-                self?.gone?($0)
-            })
+        var reader = BinlogStream.Reader(take: { [weak self] in self?.send($0, $1, $2) ?? false }, gone: { [weak self] in self?.gone?($0) })
+        reader.isEnough = { [weak self] in self?.isEnough($0) ?? true }
+        own = BinlogStream(context.replicationLog, after: shipped, serverID: serverID, gathers: false, reader)
     }
 
     /// Reads the part of the log that precedes the journal from the binlog files, because the database is down.
@@ -128,7 +122,7 @@ import Replication
         hasFormat = true
         let first = journal.index.first ?? journal.written
         let stream = FileStream.ofBinlogFiles(
-            context.loop, directory: context.directory.path + "/mariadb", after: shipped, upTo: first
+            context.loop, directory: context.replicationLog.binlogDirectory, after: shipped, upTo: first
         ) { [weak self] frame, last in
             guard let self else { return false }
             return self.send(frame, last ?? self.shipped, false)

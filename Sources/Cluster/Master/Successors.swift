@@ -3,7 +3,6 @@ package import Consensus
 import EventLoop
 import NodeCore
 import Replication
-package import TextProtocol
 
 /// Selection of failover candidates.
 extension MasterRole {
@@ -11,7 +10,7 @@ extension MasterRole {
     package var heir: Member? {
         // A slave that lacks part of the log this elected node must ship would depose it without being able to replace it.
         let least = takeover.map { Position($0.marker) } ?? .start
-        let able = slaves.filter { $0.isMatched && ["streaming", "catching-up"].contains($0.ack.state) && $0.ack.received >= least }
+        let able = slaves.filter { $0.isMatched && $0.ack.state.isReplicating && $0.ack.received >= least }
         let members = able.compactMap { slave in
             slave.member.flatMap { membershipDriver.configuration.member($0.id) }.flatMap { $0.kind == .voter ? ($0, slave.ack) : nil }
         }

@@ -1,15 +1,17 @@
 import BinlogFormat
 package import ClusterModel
 package import Consensus
+import DataDirectory
 import Digests
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 import PeerTransport
 import Replication
+import ReplicationLog
 package import Slave
 import SystemIO
 
@@ -78,7 +80,7 @@ import SystemIO
         }
     }
 
-    package var stateWord: String { cause == nil ? "taking-over" : "apply-failed" }
+    package var state: MemberState { cause == nil ? .takingOver : .applyFailed }
 
     package var health: String {
         guard let cause else {
@@ -122,7 +124,7 @@ import SystemIO
         let seconds = UInt32(truncatingIfNeeded: WallClock.milliseconds() / 1000)
         guard let group = EpochMarker.group(marker, timestamp: seconds, checksum: Digests.crc32) else { return host.elections.resign(.stopping) }
         if journal.index.segments.isEmpty {
-            do throws(JournalProblem) { journal.add(.format(try BinlogFiles(context.directory.path + "/mariadb").newestFormat())) } catch {
+            do throws(JournalProblem) { journal.add(.format(try BinlogFiles(context.replicationLog.binlogDirectory).newestFormat())) } catch {
                 context.log.error("the database's binlog can't be read, so this node can't take over", ["error": "\(error)"])
                 return host.elections.resign(.databaseFailed)
             }
@@ -138,9 +140,7 @@ import SystemIO
             if let problem { return self.failed(problem) }
             do throws(SystemError) { try self.context.directory.keepWrote() } catch { return self.failed("\(error)") }
             self.context.neverRestartDatabase()
-            // A session keeps its initial server ID, so a root session opened on the slave would log under an ID that belongs to no epoch.
-            let endRootSessions = self.context.settings.database.mode == .private ? ["KILL CONNECTION USER root"] : []
-            self.context.control.queries(["SET GLOBAL server_id=\(server)"] + endRootSessions) { [weak self] result in
+            self.context.database.setServerID(server, endsRootSessions: true) { [weak self] result in
                 guard let self, !self.isOver else { return }
                 if case .failure(let error) = result { return self.failed("\(error)") }
                 self.master.gate.databaseIsUp(binlog: Position(self.marker)) { [weak self] problem in
@@ -153,7 +153,7 @@ import SystemIO
     }
 
     private func enableWrites() {
-        context.control.queries(["SET GLOBAL read_only=0"]) { [weak self] result in
+        context.database.enableWrites { [weak self] result in
             guard let self, !self.isOver else { return }
             if case .failure(let error) = result { return self.failed("\(error)") }
             self.host.transactionIDs.readTime { [weak self] problem in

@@ -1,10 +1,11 @@
 package import ClusterModel
 package import Consensus
+import DataDirectory
 package import EventLoop
 import NodeConfig
 package import NodeCore
 import NodeLogging
-import NodeStorage
+package import PeerProtocol
 package import Replication
 import SystemIO
 package import Telemetry
@@ -107,7 +108,7 @@ package import Telemetry
     package func saw(_ epoch: Epoch) { perform(election.saw(epoch, nowMs: EventLoop.nowMs())) }
     package func resign(_ why: StepDown) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
 
-    /// See `ElectionAsk.handsOver`.
+    /// See `ElectionRequest.handsOver`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
         ask(id, .handsOver(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
         perform(election.handOver(to: id))
@@ -148,8 +149,8 @@ package import Telemetry
     }
 
     /// Does them in order; what is for `asker` is given back as the answer to what it asked.
-    private func perform(_ actions: [Election.Action], answering asker: NodeID?) -> [[String?]] {
-        var answer: [[String?]] = []
+    private func perform(_ actions: [Election.Action], answering asker: NodeID?) -> [ElectionReply] {
+        var answer: [ElectionReply] = []
         var isOnDisk = true
         for action in actions {
             switch action {
@@ -158,7 +159,14 @@ package import Telemetry
                 host.began(state.epoch)
             case .send(let message, let to):
                 guard isOnDisk else { continue }
-                if to == asker, !message.isQuestion { answer.append(fields(message)) } else { send(message, to: to) }
+                switch message {
+                case .voteRequest(let request): send(.vote(request), to: to)
+                case .timeoutNow(let epoch): send(.timeoutNow(epoch), to: to)
+                // A vote has no meaning except as the response to its request.
+                case .voteReply(let reply): if to == asker { answer.append(.vote(reply)) }
+                case .configuration where to == asker: answer.append(.members(context.membership.text))
+                case .configuration: send(.members(context.membership.text), to: to)
+                }
             case .lead(let epoch): if isOnDisk { host.lead(epoch) } else { resign(.stopping) }
             case .follow(let leader, let epoch): host.follow(leader, epoch)
             case .stopLeading(let epoch, let why):
@@ -183,43 +191,29 @@ package import Telemetry
     /// Stores what could not be stored before; false when that fails again.
     package func mayPromise() -> Bool { isStored || keep(election.hardState) }
 
-    private func fields(_ message: ElectionMessage) -> [String?] {
-        switch message {
-        case .voteReply(let reply): reply.fields
-        case .configuration: ElectionAsk.members(context.membership.text).fields
-        case .voteRequest(let request): ElectionAsk.vote(request).fields
-        case .timeoutNow(let epoch): ElectionAsk.timeoutNow(epoch).fields
-        }
+    private func send(_ request: ElectionRequest, to id: NodeID) {
+        ask(id, request) { [weak self] replies in for reply in replies ?? [] { self?.received(reply, from: id) } }
     }
 
-    private func send(_ message: ElectionMessage, to id: NodeID) {
-        guard let ask = ElectionAsk(fields(message)) else { return }
-        self.ask(id, ask) { [weak self] rows in
-            guard let self, let rows else { return }
-            self.answered(rows, by: id)
-        }
-    }
-
-    private func answered(_ rows: [[String?]], by id: NodeID) {
-        for row in rows {
-            if let reply = VoteReply(row) {
-                context.log.debug("a node answered for its vote", ["node": "\(id)", "epoch": "\(reply.asked)", "granted": "\(reply.isGranted)"])
-                guard let standing = host.standing else { continue }
-                perform(election.received(reply, from: id, nowMs: EventLoop.nowMs(), standing: standing))
-            } else if case .members(let text)? = ElectionAsk(row) {
-                host.install(members: text)
-            }
+    private func received(_ reply: ElectionReply, from id: NodeID) {
+        switch reply {
+        case .vote(let vote):
+            context.log.debug("a node answered for its vote", ["node": "\(id)", "epoch": "\(vote.asked)", "granted": "\(vote.isGranted)"])
+            guard let standing = host.standing else { return }
+            perform(election.received(vote, from: id, nowMs: EventLoop.nowMs(), standing: standing))
+        case .members(let text): host.install(members: text)
+        case .standing, .epoch, .record: break
         }
     }
 
     // MARK: Asking and answering
 
     /// Asks another member; `done` hears the rows of its answer, or nil.
-    package func ask(_ id: NodeID, _ ask: ElectionAsk, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+    package func ask(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
         guard let line = line(to: id) else { return done(nil) }
-        line.ask(ask.fields, milliseconds: election.electionTimeoutMs) { [weak self] rows in
+        line.ask(.election(request), milliseconds: election.electionTimeoutMs) { [weak self] rows in
             if rows == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.places.failed(id, at: place) }
-            done(rows)
+            done(rows?.compactMap(ElectionReply.init))
         }
     }
 
@@ -251,11 +245,11 @@ package import Telemetry
 
     /// This node leads, and tells one that has no link to it.
     package func announce(to id: NodeID, byForce: Bool) {
-        ask(id, .leads(epoch, byForce: byForce)) { [weak self] rows in
-            guard let self, let row = rows?.first else { return }
-            if let text = row.first ?? nil, let epoch = Epoch(told: text) { return self.saw(epoch) }
+        ask(id, .leads(epoch, byForce: byForce)) { [weak self] replies in
+            guard let self else { return }
+            if let epoch = replies?.epoch { return self.saw(epoch) }
             // It goes by another list, in which this node is not.
-            if case .members(let text)? = ElectionAsk(row) { self.compare(text, of: id) }
+            if let text = replies?.members { self.compare(text, of: id) }
         }
     }
 
@@ -271,9 +265,8 @@ package import Telemetry
         ask(id, .members(context.membership.text)) { _ in }
     }
 
-    /// What a peer is told that asks about leadership; nil when it asks about something else.
-    package func answer(_ fields: [String?], from id: NodeID, uuid: String) -> [[String?]]? {
-        guard let ask = ElectionAsk(fields) else { return nil }
+    /// Returns the response to a peer's request. It is empty if the request has none, or this node cannot give one now.
+    package func answer(_ ask: ElectionRequest, from id: NodeID, uuid: String) -> [ElectionReply] {
         defer { schedule() }
         if case .members(let text) = ask {
             host.install(members: text)
@@ -281,7 +274,7 @@ package import Telemetry
         }
         // One of the two does not know the other's list.
         guard context.membership.list.hears(id, uuid: uuid, own: context.id) else {
-            return context.directory.state.gaveWay ? [] : [ElectionAsk.members(context.membership.text).fields]
+            return context.directory.state.gaveWay ? [] : [.members(context.membership.text)]
         }
         let now = EventLoop.nowMs()
         switch ask {
@@ -299,31 +292,18 @@ package import Telemetry
             // Whether the master by force gives way to them shows when they lead for a while: see `ForcedLead`. Until then they need not know of it.
             if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isForced { return [] }
             if epoch >= election.epoch { perform(election.heardLeader(id, epoch: epoch, nowMs: now)) }
-            return [["\(election.epoch)"]]
+            return [.epoch(election.epoch)]
         case .members: return []
         case .record(let record):
             // Of a leader of this epoch, or a later one that has not been heard of yet.
             perform(election.heardLeader(id, epoch: record.epoch, nowMs: now))
-            guard record.epoch == election.epoch, context.isWitness, mayPromise() else { return [["\(election.epoch)"]] }
-            return [["\(election.epoch)"], host.keep(record).map { ElectionAsk.record($0).fields } ?? []]
+            guard record.epoch == election.epoch, context.isWitness, mayPromise() else { return [.epoch(election.epoch)] }
+            return [.epoch(election.epoch)] + (host.keep(record).map { [.record($0)] } ?? [])
         case .standing:
             // Who asks may be where nobody looks for it, and not know where the others are.
-            return [
-                PeerStanding(
-                    id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, host.standing
-                ).fields,
-                ElectionAsk.members(context.membership.text).fields,
-            ]
-        }
-    }
-}
-
-extension ElectionMessage {
-    /// It wants an answer itself, so it is asked for on a line of its own, also of a node that waits for an answer.
-    fileprivate var isQuestion: Bool {
-        switch self {
-        case .voteRequest, .timeoutNow: true
-        case .voteReply, .configuration: false
+            let standing = PeerStanding(
+                id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, host.standing)
+            return [.standing(standing), .members(context.membership.text)]
         }
     }
 }

@@ -1,9 +1,10 @@
 package import ClusterModel
+import DataDirectory
 package import Digests
 package import EventLoop
 import NodeConfig
 package import NodeCore
-import NodeStorage
+package import PeerProtocol
 package import Replication
 
 /// The asking side of a connection between peers: dials, proves, then forwards what comes.
@@ -62,11 +63,11 @@ package import Replication
         context.secure(channel, to: address)
         guard channel.isOpen else { return }
         lastHeardMs = EventLoop.nowMs()
-        channel.write(Array(".peer 1\n".utf8))
+        channel.write(Array(".peer \(PeerRequest.version)\n".utf8))
     }
 
     /// Once it is ready, and the answer to what was asked before is here.
-    package func ask(_ fields: [String?]) { perform(link.ask(fields)) }
+    package func ask(_ request: PeerRequest) { perform(link.ask(request.fields)) }
 
     package func wantSnapshot(_ kind: SnapshotKind) { perform(link.wantSnapshot(kind)) }
 

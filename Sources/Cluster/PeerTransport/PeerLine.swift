@@ -4,6 +4,7 @@ package import EventLoop
 import NodeConfig
 package import NodeCore
 import NodeLogging
+package import PeerProtocol
 import Replication
 
 /// A connection to another node over which it is asked: dialled when it is needed, kept while it works.
@@ -11,7 +12,7 @@ import Replication
 /// One question after another; a question that can't be put or is not answered in time is answered by nil. Whoever asks asks again.
 @LoopActor package final class PeerLine {
     private struct Question {
-        let fields: [String?]
+        let request: PeerRequest
         let dueMs: Int
         let done: @LoopActor ([[String?]]?) -> Void
     }
@@ -37,16 +38,16 @@ import Replication
     }
 
     /// `done` hears the answer's rows, or nil after `milliseconds` at the latest.
-    package func ask(_ fields: [String?], milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+    package func ask(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
         guard waiting.count < Self.waitingMax else { return done(nil) }
-        waiting.append(Question(fields: fields, dueMs: EventLoop.nowMs() + milliseconds, done: done))
+        waiting.append(Question(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
         watch()
         if channel == nil { dial(milliseconds) } else { next() }
     }
 
     /// The same for the only question of this line, which lives until that is answered.
-    package func askOnce(_ fields: [String?], milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
-        ask(fields, milliseconds: milliseconds) { [self] rows in
+    package func askOnce(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+        ask(request, milliseconds: milliseconds) { [self] rows in
             close()
             done(rows)
         }
@@ -65,7 +66,7 @@ import Replication
         guard isReady, asked == nil, !waiting.isEmpty else { return }
         let question = waiting.removeFirst()
         asked = question
-        channel?.ask(question.fields)
+        channel?.ask(question.request)
     }
 
     private func heard(_ event: PeerChannel.Event) {

@@ -161,7 +161,9 @@ package enum Frame: Equatable, Sendable {
         /// The last transaction that the slave's database has executed.
         package var applied: Position
         /// The slave's state as one word. If the slave cannot apply, a space and the reason follow.
-        package var state: String
+        package var state: MemberState
+        /// The reason for the state, such as the error of a database that cannot apply the log.
+        package var cause: String?
         /// The number of the last heartbeat received.
         package var heartbeat: UInt64
         /// Identifies the member list that the slave has stored.
@@ -169,13 +171,16 @@ package enum Frame: Equatable, Sendable {
         /// The total bytes of events frames that the slave has consumed on this link, for flow control. See `FlightWindow`.
         package var taken: UInt64
 
-        package init(received: Position, applied: Position, state: String, heartbeat: UInt64, members: String = "", taken: UInt64 = 0) {
+        package init(
+            received: Position, applied: Position, state: MemberState, cause: String? = nil, heartbeat: UInt64, members: String = "",
+            taken: UInt64 = 0
+        ) {
             self.taken = taken
             self.heartbeat = heartbeat
             self.members = members
             self.received = received
             self.applied = applied
-            self.state = state
+            (self.state, self.cause) = (state, cause)
         }
     }
 }

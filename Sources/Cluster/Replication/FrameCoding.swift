@@ -101,7 +101,7 @@ extension Frame {
         case .ack(let value):
             w.position(value.received)
             w.position(value.applied)
-            w.string(value.state)
+            w.string(value.cause.map { "\(value.state) \($0)" } ?? "\(value.state)")
             w.number(value.heartbeat)
             w.string(value.members)
             w.number(value.taken)
@@ -198,7 +198,12 @@ extension Frame {
             guard let received = r.position(), let applied = r.position(), let state = r.string(), let heartbeat = r.number(UInt64.self),
                 let members = r.string(), let taken = r.number(UInt64.self)
             else { return nil }
-            return .ack(Ack(received: received, applied: applied, state: state, heartbeat: heartbeat, members: members, taken: taken))
+            let name = state.prefix { $0 != " " }
+            let cause = name.endIndex == state.endIndex ? nil : String(state[name.endIndex...].dropFirst())
+            return .ack(
+                Ack(
+                    received: received, applied: applied, state: MemberState(name: String(name)), cause: cause, heartbeat: heartbeat,
+                    members: members, taken: taken))
         case .snapshotWanted:
             if r.isAtEnd { return .snapshotWanted(.physical) }
             return r.number(UInt8.self).flatMap(SnapshotKind.init(rawValue:)).map { .snapshotWanted($0) }
@@ -239,7 +244,7 @@ extension ByteWriter {
         number(node.id.rawValue)
         string(node.role.rawValue)
         string(node.address)
-        string(node.state)
+        string(node.state.description)
         position(node.received)
         position(node.applied)
         number(Int64(node.lagMs ?? -1))
@@ -272,7 +277,8 @@ extension ByteReader {
             let state = string(), let received = position(), let applied = position(), let lag = number(Int64.self), let seen = number(Int64.self)
         else { return nil }
         return NodeStatus(
-            id: id, role: role, address: address, state: state, received: received, applied: applied, lagMs: lag < 0 ? nil : Int(lag),
+            id: id, role: role, address: address, state: MemberState(name: state), received: received, applied: applied,
+            lagMs: lag < 0 ? nil : Int(lag),
             lastSeenMs: seen < 0 ? nil : Int(seen))
     }
 }

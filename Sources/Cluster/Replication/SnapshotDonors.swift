@@ -16,7 +16,7 @@ package enum SnapshotDonors {
         let least = max(floor.sequence, master.applied.sequence - min(master.applied.sequence, behindMax))
         let slaves = nodes.filter {
             // Under write load, a healthy slave is usually slightly behind.
-            $0.role == .slave && $0.id != own && ["streaming", "catching-up"].contains($0.state) && $0.applied > .start
+            $0.role == .slave && $0.id != own && $0.state.isReplicating && $0.applied > .start
                 && $0.applied.sequence >= least
         }
         return (sparesMaster ? slaves.sorted { ($1.applied, $0.id) < ($0.applied, $1.id) } : []) + [master]

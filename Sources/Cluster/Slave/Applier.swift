@@ -1,5 +1,6 @@
 import ClusterModel
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeCore
 import NodeLogging
@@ -19,7 +20,7 @@ import StatementGate
     private static let retryMs = 2000
 
     private let loop: EventLoop
-    private let control: ControlConnection
+    private let database: LocalDatabase
     private let log: NodeLog
     private var timer: TimerID?
     package private(set) var state = State.stopped
@@ -35,7 +36,7 @@ import StatementGate
     /// Whether a backup tool is copying the database. It stops the applier threads, and its position is valid only while they stay stopped.
     var isCopied = false {
         // The tool restarts the threads itself, unless it was aborted.
-        didSet { if oldValue, !isCopied, isUp { control.query("START SLAVE") { _ in } } }
+        didSet { if oldValue, !isCopied, isUp { database.replica.resume() } }
     }
 
     /// MariaDB's errors for a DDL statement that has already taken effect: the object exists, is a duplicate, or is missing.
@@ -44,12 +45,9 @@ import StatementGate
         4092,
     ]
 
-    package init(_ loop: EventLoop, _ control: ControlConnection, _ applied: AppliedPosition, _ log: NodeLog) {
-        self.loop = loop
-        self.control = control
-        self.applied = applied
-        self.log = log
-        missingRows = MissingRows(control, log)
+    package init(_ loop: EventLoop, _ database: LocalDatabase, _ log: NodeLog) {
+        (self.loop, self.database, applied, self.log) = (loop, database, database.applied, log)
+        missingRows = MissingRows(database.replica, log)
     }
 
     /// The database's positions: what its tables contain, and how much of the master's log its binlog contains.
@@ -63,14 +61,13 @@ import StatementGate
     /// - Parameter own: the node IDs that this database writes under, or wrote under before its node was assigned one.
     package func positions(own: Set<NodeID>, _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void) {
         let own = Set(own.map { WriterID.idle($0) })
-        control.query("SELECT @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_state AS binlog") { result in
+        database.readPositions { result in
             done(
                 result.map { found in
-                    // The binlog state lists the last transaction of every server that ever wrote to the log.
-                    let logged = (found["binlog"] ?? "").split(separator: ",").compactMap { GTID($0) }.filter { $0.domain == 0 }
+                    let logged = found.lastByWriter.filter { $0.domain == 0 }
                     let foreign = logged.filter { !own.contains($0.server) }.map { Position($0) }.max() ?? .start
                     let ours = logged.filter { own.contains($0.server) }.map { Position($0) }.max() ?? .start
-                    return Positions(slave: Position(list: found["slave"] ?? "") ?? .start, binlog: foreign, hasOwnTail: foreign < ours)
+                    return Positions(slave: found.slave, binlog: foreign, hasOwnTail: foreign < ours)
                 })
         }
     }
@@ -82,17 +79,7 @@ import StatementGate
     ) {
         isUp = true
         self.doubtfulAfter = doubtfulAfter
-        var statements = ["STOP SLAVE"]
-        if let repaired { statements.append("SET GLOBAL gtid_slave_pos='\(repaired.gtid?.description ?? "")'") }
-        statements.append(
-            """
-            CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=\(port), MASTER_USER='\(login.user)', MASTER_PASSWORD='\(login.password)', \
-            MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_SSL=0, MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_HEARTBEAT_PERIOD=5
-            """)
-        // `init_slave` runs in the applier thread's session each time the thread starts.
-        statements.append("SET GLOBAL init_slave='\(SessionVariables.forAppliers)'")
-        statements.append("START SLAVE")
-        control.queries(statements) { [weak self] result in
+        database.replica.start(port: port, user: login.user, password: login.password, position: repaired) { [weak self] result in
             guard let self else { return }
             switch result {
             case .success:
@@ -117,11 +104,11 @@ import StatementGate
     }
 
     private func watch() {
-        control.query("SHOW SLAVE STATUS") { [weak self] status in
+        database.replica.status { [weak self] status in
             guard let self, self.isUp else { return }
-            self.control.query("SELECT @@GLOBAL.gtid_slave_pos") { [weak self] position in
+            self.database.readPositions { [weak self] position in
                 guard let self, self.isUp else { return }
-                guard let status = try? status.get(), let text = try? position.get().first, let applied = Position(list: text) else {
+                guard let status = try? status.get(), let applied = try? position.get().slave else {
                     return self.watchLater()
                 }
                 self.saw(status, at: applied)
@@ -129,15 +116,13 @@ import StatementGate
         }
     }
 
-    private func saw(_ status: SmallResult, at applied: Position) {
-        let errors = [status["Last_SQL_Error"], status["Last_IO_Error"]].compactMap { $0 }.filter { !$0.isEmpty }
-        let error = Int(status["Last_SQL_Errno"] ?? "") ?? 0
+    private func saw(_ status: ReplicaAdmin.Status, at applied: Position) {
+        let error = status.errorNumber
         let look = ApplyWatch.Look(
-            applies: status["Slave_SQL_Running"] == "Yes", receives: status["Slave_IO_Running"] != "No", error: error,
-            words: ServerMessage.withoutValues(errors.first ?? ""),
+            applies: status.isApplying, receives: status.isReceiving, error: error, words: ServerMessage.withoutValues(status.errorMessage ?? ""),
             applied: applied)
         // The backup tool has stopped the threads to copy the database.
-        if isCopied, errors.isEmpty, !look.applies || !look.receives { return watchLater() }
+        if isCopied, status.errorMessage == nil, !look.applies || !look.receives { return watchLater() }
         guard let trouble = looks.saw(look, nowMs: EventLoop.nowMs()) else {
             if case .failed = state { log.notice("the database applies again") }
             state = .running
@@ -149,7 +134,7 @@ import StatementGate
         missingRows.stopped(error, trouble.words) { [weak self] isPassedOver in
             guard let self, self.isUp else { return }
             guard isPassedOver else { return self.failed(trouble) }
-            self.control.query("START SLAVE") { _ in }
+            self.database.replica.resume()
             self.watchLater()
         }
     }
@@ -162,7 +147,7 @@ import StatementGate
         }
         state = .failed(trouble)
         // Lock waits and full disks are transient. START SLAVE has no effect on running threads.
-        if !isCopied { control.query("START SLAVE") { _ in } }
+        if !isCopied { database.replica.resume() }
         watchLater(Self.retryMs)
         looked?(trouble)
     }
@@ -172,7 +157,7 @@ import StatementGate
         guard let position = doubtfulAfter, position == applied.value, Self.alreadyDone.contains(error) else { return false }
         doubtfulAfter = nil
         log.notice("skipping a DDL statement that crash recovery has already applied", ["after": "\(position)", "error": "\(error)"])
-        control.queries(["STOP SLAVE", "SET GLOBAL sql_slave_skip_counter=1", "START SLAVE"]) { [weak self] _ in self?.watchLater() }
+        database.replica.skipOneTransaction { [weak self] _ in self?.watchLater() }
         return true
     }
 }

@@ -1,7 +1,7 @@
 import ClusterModel
 import ConsistencyCheck
 package import EventLoop
-package import NodeStorage
+package import ReplicationLog
 
 /// Briefly pauses a slave's database at one position for a consistent read view, by capping what the local binlog server sends.
 ///

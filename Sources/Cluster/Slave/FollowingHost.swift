@@ -4,7 +4,6 @@ package import NodeCore
 package import PeerTransport
 import Replication
 package import Snapshots
-package import TextProtocol
 
 /// The services and callbacks that a slave or a witness needs from its node.
 @LoopActor package protocol FollowingHost: AnyObject {
@@ -69,7 +68,7 @@ extension [NodeStatus] {
             // The master's values were relative to the time of its heartbeat.
             all[index].lastSeenMs = all[index].lastSeenMs.map { $0 + msAgo }
             // Only a master knows the state of the other nodes.
-            if !isMasterHeard { all[index].state = all[index].role == .master ? "away" : "unknown" }
+            if !isMasterHeard { all[index].state = all[index].role == .master ? .away : .unknown }
         }
         return (all + [own]).sorted { $0.id < $1.id }
     }

@@ -1,12 +1,12 @@
 import BinlogFormat
 package import ClusterModel
 import Consensus
+import DataDirectory
 import Digests
 package import EventLoop
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 import PeerTransport
 package import Replication
 import SystemIO

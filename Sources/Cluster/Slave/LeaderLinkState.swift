@@ -1,3 +1,5 @@
+package import ClusterModel
+
 extension LeaderLink {
     /// The state of the link to the leader.
     package enum State: Equatable {
@@ -10,13 +12,13 @@ extension LeaderLink {
         case journalFailed(String)
 
         /// The state as `.nodes` shows it.
-        package var word: String {
+        package var memberState: MemberState {
             switch self {
-            case .away, .connecting: "away"
-            case .receiving: "streaming"
-            case .gone: "needs-snapshot"
-            case .refused: "refused"
-            case .journalFailed: "journal-failed"
+            case .away, .connecting: .away
+            case .receiving: .streaming
+            case .gone: .needsSnapshot
+            case .refused: .refused
+            case .journalFailed: .journalFailed
             }
         }
     }

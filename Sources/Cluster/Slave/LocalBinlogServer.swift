@@ -3,11 +3,12 @@ package import ClusterModel
 import Digests
 import Dispatch
 package import EventLoop
-package import MariaDBConnector
+package import LocalDatabase
+import MariaDBConnector
 import MySQLProtocol
 package import NodeLogging
-package import NodeStorage
 import Replication
+package import ReplicationLog
 
 /// The replication source of the slave's own database: a loopback listener that serves the journal as a MariaDB master would.
 @LoopActor package final class LocalBinlogServer {
@@ -114,12 +115,8 @@ import Replication
     }
 
     /// Stops a database from requesting the journal. A database that replicates from another source is left unchanged.
-    package static func dismissReplica(_ control: ControlConnection, done: @escaping @LoopActor (DatabaseError?) -> Void) {
-        control.query("SHOW SLAVE STATUS") { status in
-            if case .failure(let error) = status { return done(error) }
-            guard (try? status.get())?["Master_User"] == user else { return done(nil) }
-            control.query("STOP SLAVE IO_THREAD") { if case .failure(let error) = $0 { done(error) } else { done(nil) } }
-        }
+    package static func dismissReplica(_ database: LocalDatabase, done: @escaping LocalDatabase.Done<Void>) {
+        database.replica.disconnect(ifUserIs: user, done: done)
     }
 
     package func close() {

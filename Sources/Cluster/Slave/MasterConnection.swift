@@ -1,14 +1,15 @@
 import BinlogFormat
 package import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import NodeConfig
 package import NodeCore
 import NodeLogging
-package import NodeStorage
 package import Replication
+package import ReplicationLog
 import Telemetry
-import TextProtocol
 
 /// A slave's end of the link to its master: appends the received events to the journal.
 @LoopActor package final class MasterConnection: Follower {

@@ -3,7 +3,6 @@ package import EventLoop
 import NodeConfig
 import NodeCore
 import Replication
-package import TextProtocol
 
 /// Linearizable reads that wait for the master's response.
 package struct AskedReads {

@@ -1,5 +1,6 @@
 package import EventLoop
-package import MariaDBConnector
+package import LocalDatabase
+import MariaDBConnector
 package import NodeLogging
 
 /// Makes a slave's appliers skip row errors on MEMORY tables that a restart emptied on this node only.
@@ -10,13 +11,13 @@ package import NodeLogging
     /// ER_KEY_NOT_FOUND and ER_DUP_ENTRY.
     private static let errors: Set<Int> = [1032, 1062]
 
-    private let control: ControlConnection
+    private let replica: ReplicaAdmin
     private let log: NodeLog
     /// The loop time until which row errors are skipped, or nil if they are not.
     private var untilMs: Int?
 
-    package init(_ control: ControlConnection, _ log: NodeLog) {
-        self.control = control
+    package init(_ replica: ReplicaAdmin, _ log: NodeLog) {
+        self.replica = replica
         self.log = log
     }
 
@@ -25,12 +26,11 @@ package import NodeLogging
     /// Handles the error that stopped the appliers. `done` receives whether such errors are skipped from now on.
     package func stopped(_ error: Int, _ words: String, done: @escaping @LoopActor (Bool) -> Void) {
         guard Self.errors.contains(error), untilMs == nil, let table = Self.table(in: words) else { return done(false) }
-        let isMemory = "SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = "
-        control.query(isMemory + SQLText.literal(Array(table.utf8))) { [weak self] result in
-            guard let self, let count = try? result.get().first, count == "1" else { return done(false) }
+        replica.isMemoryTable(table) { [weak self] isMemory in
+            guard let self, isMemory else { return done(false) }
             self.log.notice("skipping row errors on a MEMORY table whose rows this node lost", ["table": table, "why": words])
             self.untilMs = EventLoop.nowMs() + Self.passesMs
-            self.control.query("SET GLOBAL slave_exec_mode='IDEMPOTENT'") { _ in done(true) }
+            self.replica.setSkipsRowErrors(true) { _ in done(true) }
         }
     }
 
@@ -43,7 +43,7 @@ package import NodeLogging
     package func end() {
         guard untilMs != nil else { return }
         untilMs = nil
-        control.query("SET GLOBAL slave_exec_mode='STRICT'") { _ in }
+        replica.setSkipsRowErrors(false)
     }
 
     /// The table in MariaDB's message: `Could not execute Update_rows_v1 event on table shop.users; …`

@@ -1,13 +1,15 @@
-import ClusterModel
+package import AdminAPI
+package import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 package import Replication
+import ReplicationLog
 package import Snapshots
-package import TextProtocol
 
 /// Rebuilds a slave from a snapshot, either to get past a transaction that its database cannot apply or at an operator's request.
 @LoopActor package final class Rebuilding {
@@ -77,7 +79,7 @@ package import TextProtocol
     // MARK: Operator requests
 
     /// Starts a rebuild regardless of the database's contents and of whether it is running.
-    package func order(_ why: String = "requested by an operator") throws(ReplyError) -> [ReplyField] {
+    package func order(_ why: String = "requested by an operator") throws(ReplyError) {
         if let words = snapshot.words { throw ReplyError(.notReady, "this slave is already taking a snapshot: \(words); .status shows the progress") }
         guard slave.link.lastHeartbeat?.nodes.contains(where: { $0.role == .master && $0.id != context.id }) ?? false else {
             throw ReplyError(
@@ -97,14 +99,14 @@ package import TextProtocol
             let floor = slave.journal.index.first.map { max($0, applied) } ?? applied
             _ = snapshot.begin(SlaveSnapshot.Rebuild(floor: floor, after: nil), why: why)
         }
-        return [.text("rebuild", "begun"), .text("from", context.applied.value.description)]
+
     }
 
     // MARK: Status
 
-    private static let retryAdvice = "run .rebuild on this node to try another copy (Docs/Operations.md, \"apply-failed\")"
+    private static let retryAdvice = "run .rebuild on this node to try another copy (Docs/Troubleshooting.md, \"apply-failed\")"
 
-    package var statusRows: [[String?]] { [["rebuilds", "\(rule.rebuilds)"]] }
+    package var statusFields: [StatusField] { [StatusField("rebuilds", rule.rebuilds)] }
 
     /// Returns a sentence that says what the node is doing about the failure, or what the operator should do.
     func remedy(_ trouble: ApplyTrouble) -> String {

@@ -1,21 +1,19 @@
 package import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 package import NodeCore
 import NodeLogging
-package import NodeStorage
 package import Replication
+package import ReplicationLog
 package import Snapshots
 import SystemIO
 
 /// This node's database as a replica of its own journal: controls when it starts, where it resumes, and how far it may apply.
 @LoopActor package final class Replica: CopiedReplica {
-    private static let flushes = ["FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS"]
-
-    /// The durability settings that a master's database needs and a slave's does not.
-    package static let durability = ["SET GLOBAL sync_binlog=1", "SET GLOBAL innodb_flush_log_at_trx_commit=1"]
 
     package let context: NodeContext
     private unowned let snapshots: SnapshotServer
@@ -59,10 +57,9 @@ import SystemIO
         self.snapshots = snapshots
         self.journal = journal
         relay = try LocalBinlogServer(context.loop, context.log, journal, isOutlived: context.settings.database.mode == .external)
-        applier = Applier(context.loop, context.control, context.applied, context.log)
+        applier = Applier(context.loop, context.database, context.log)
         applyHold = ApplyHold(context.loop, relay, journal)
-        poll = PositionPoll(
-            context.loop, context.positions, context.applied, variable: "gtid_slave_pos", idleMs: min(500, context.settings.replication.heartbeatMs))
+        poll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
         poll.goal = { [weak self] in self?.mayApply ?? .start }
         poll.moved = { [weak self] in self?.moved?() }
         relay.notReaching = { [weak self] in self?.journalDoesNotReach($0) }
@@ -121,7 +118,7 @@ import SystemIO
 
     private func startDatabase(rollsBack: Bool) {
         isStarted = true
-        context.database?.start(NodeDatabase.ServerStart(role: .slave, serverID: WriterID.idle(context.id), rollsBack: rollsBack))
+        context.database.server?.start(DatabaseServer.ServerStart(role: .slave, serverID: WriterID.idle(context.id), rollsBack: rollsBack))
     }
 
     /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
@@ -141,10 +138,7 @@ import SystemIO
     }
 
     private func findPositions(_ done: @escaping @LoopActor (String?) -> Void) {
-        var statements = ["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(WriterID.idle(context.id))"]
-        // Semi-sync was enabled for the recovery that rolls back writes. It is not wanted when replicating from the journal.
-        if context.settings.database.mode == .private { statements.append("SET GLOBAL rpl_semi_sync_slave_enabled=OFF") }
-        context.control.queries(statements) { [weak self] result in
+        context.database.configureAsSlave(serverID: WriterID.idle(context.id)) { [weak self] result in
             guard let self else { return }
             if case .failure(let error) = result { return done("the database could not be configured as a slave: \(error)") }
             self.applier.positions(own: [self.context.id, .unnamed]) { [weak self] result in
@@ -159,7 +153,7 @@ import SystemIO
     /// Reconciles the journal with the database, then starts applying.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         guard positions.hasOwnTail, context.settings.database.mode == .private else { return repairBinlog(positions, done) }
-        OwnTail.isForeignWrite(context.control) { [weak self] result in
+        context.database.binlog.endsWithForeignWrite { [weak self] result in
             switch result {
             case .failure(let error): done("the database's binlog could not be read: \(error)")
             case .success(false): self?.repairBinlog(positions, done)
@@ -185,9 +179,7 @@ import SystemIO
         if positions.hasOwnTail {
             do throws(SystemError) { try context.directory.keep(doubtAfter: applied) } catch { return done("\(error)") }
         }
-        // An empty binlog state would claim that no transactions preceded it.
-        let state = applied.gtid.map { ["SET GLOBAL gtid_binlog_state='\($0)'"] } ?? []
-        context.control.queries(["STOP SLAVE", "RESET MASTER"] + state) { [weak self] result in
+        context.database.binlog.reset(after: applied) { [weak self] result in
             if case .failure(let error) = result { return done("the database's binlog could not be reset: \(error)") }
             self?.join(Applier.Positions(slave: positions.slave, binlog: applied, hasOwnTail: positions.hasOwnTail), done)
         }
@@ -218,7 +210,7 @@ import SystemIO
         if reaches || (journal.index.segments.isEmpty && journal.written == applied) { return startApplying(repaired, done) }
         context.log.notice("the journal is being reset to the database's position", ["journal": "\(journal.written)", "database": "\(applied)"])
         // Transactions that are not in the journal must be durable in the database.
-        context.control.queries(Self.flushes) { [weak self] result in
+        context.database.binlog.flush { [weak self] result in
             if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
             // Drop the link only now: a link opened during the flush would resume after the journal's old end.
             self?.journalReplaced?()
@@ -325,7 +317,7 @@ import SystemIO
         let applied = context.applied.value
         guard isDatabaseUp, isReconciled, !isPurging, journal.index.canPurge(upTo: applied) else { return }
         isPurging = true
-        context.control.queries(Self.flushes) { [weak self] result in
+        context.database.binlog.flush { [weak self] result in
             guard let self, !self.isClosed else { return }
             self.isPurging = false
             switch result {
@@ -341,9 +333,7 @@ import SystemIO
     package func release(_ done: @escaping @LoopActor (String?) -> Void) {
         applier.databaseIsDown()
         poll.stop()
-        let statements =
-            ["STOP SLAVE", "RESET SLAVE ALL"] + Self.durability + Self.flushes
-        context.control.queries(statements) { result in
+        context.database.replica.release { result in
             if case .failure(let error) = result { done("the database could not be configured as a master: \(error)") } else { done(nil) }
         }
     }

@@ -1,10 +1,11 @@
+package import AdminAPI
 import ClusterModel
 package import Consensus
 package import EventLoop
 import NodeCore
 package import NodeLogging
-package import NodeStorage
 import Replication
+import ReplicationLog
 
 /// Monitors a log that ends before the position the node once acknowledged, because its disk lost data. The link fetches the lost part like
 /// any other backlog. Until then the node cannot be elected, and it votes as if it still had the whole log.
@@ -85,8 +86,11 @@ import Replication
 
     // MARK: Status
 
-    package var statusRows: [[String?]] {
-        [["journal.acknowledged", acknowledgedDescription], ["journal.damage", isShort ? found ?? "its end is missing" : "none"]]
+    package var statusFields: [StatusField] {
+        [
+            StatusField("journal.acknowledged", acknowledgedDescription),
+            StatusField("journal.damage", isShort ? found ?? "its end is missing" : "none"),
+        ]
     }
 
     /// The sentences that `.status` shows, or nil if nothing is missing.

@@ -1,8 +1,9 @@
 package import ClusterModel
 import EventLoop
+import LocalDatabase
 import NodeCore
-package import NodeStorage
 import Replication
+package import ReplicationLog
 import Snapshots
 
 /// The conditions under which a slave receives or donates a snapshot.
@@ -45,8 +46,8 @@ extension SlaveRole: SnapshotJoiner {
     package var masterAddress: NodeAddress? { link.address }
 
     func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
-        context.database?.replaceFiles(work, done: done)
+        context.database.server?.replaceFiles(work, done: done)
     }
 
-    func reconnectDatabase(_ why: String) { context.database?.reconnect(why) }
+    func reconnectDatabase(_ why: String) { context.database.server?.reconnect(why) }
 }

@@ -1,16 +1,18 @@
+package import AdminAPI
 import BinlogFormat
 package import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 package import NodeCore
 import NodeLogging
-package import NodeStorage
 package import Replication
+package import ReplicationLog
 package import Snapshots
 import Telemetry
-package import TextProtocol
 
 /// The role of a node that follows or looks for a master: receives the master's events into the journal, from which the database applies
 /// them.
@@ -19,7 +21,7 @@ package import TextProtocol
     /// A database with a backlog counts as stalled after this long without progress.
     private static let stalledMs = 3000
     /// A text field in a frame holds at most 1 KiB.
-    private static let causeBytesMax = 900
+    private static let causeBytesMax = 887
 
     package let context: NodeContext
     package unowned let host: any FollowingHost
@@ -30,10 +32,7 @@ package import TextProtocol
     package private(set) lazy var shortLog = ShortLog(self)
     package private(set) lazy var master = MasterConnection(self, journal)
     private var timer: TimerID?
-    /// Purges the slave's binlog, keeping what the other nodes would need if this slave became master.
-    private lazy var binlog = BinlogPurge(context) { [unowned self] in
-        link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(\.received).min() ?? .start
-    }
+
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var freshness = Freshness()
     private var backlog = Backlog()
@@ -79,6 +78,10 @@ package import TextProtocol
 
     /// Connects to the master, and starts the database as soon as that is allowed.
     package func begin() {
+        // The binlog keeps what the other nodes would need if this slave became master.
+        context.replicationLog.beginRetention { [weak self, context] in
+            self?.link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(\.received).min() ?? .start
+        }
         replica.startDatabaseIfSettled()
         // An empty journal has no known end until the database reports its position.
         if replica.isLogKnown || replica.isGivenUp { link.begin() }
@@ -140,7 +143,7 @@ package import TextProtocol
     /// Updates the database's server ID after this node was assigned a new ID.
     package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) {
         guard isDatabaseUp else { return done() }
-        context.control.query("SET GLOBAL server_id=\(WriterID.idle(id))") { _ in done() }
+        context.database.setServerID(WriterID.idle(id)) { _ in done() }
     }
 
     /// Returns the identity that this node presents to a snapshot donor.
@@ -148,14 +151,12 @@ package import TextProtocol
 
     package var ack: Frame.Ack {
         Frame.Ack(
-            received: journal.received, applied: context.applied.value, state: ackState, heartbeat: link.heardHeartbeat,
+            received: journal.received, applied: context.applied.value, state: state, cause: ackCause, heartbeat: link.heardHeartbeat,
             members: "\(context.membership.configuration.stamp)")
     }
 
-    /// The state word, followed by a space and the apply error if there is one.
-    private var ackState: String {
-        guard let trouble = replica.trouble else { return stateWord }
-        return String(decoding: "\(stateWord) \(trouble.description)".replacing("\n", with: " ").utf8.prefix(Self.causeBytesMax), as: UTF8.self)
+    private var ackCause: String? {
+        replica.trouble.map { String(decoding: $0.description.replacing("\n", with: " ").utf8.prefix(Self.causeBytesMax), as: UTF8.self) }
     }
 
     /// Called when the master has reported its position or the database has advanced.
@@ -188,7 +189,7 @@ package import TextProtocol
         if applied != standstill.position || !hasWork { standstill = (applied, EventLoop.nowMs()) }
         replica.purge()
         if case .receiving = link.state, replica.isReconciled { snapshot.isFollowing() }
-        if isDatabaseUp { binlog.tick() }
+        if isDatabaseUp { context.replicationLog.purge.tick() }
         tickLater()
     }
 
@@ -223,50 +224,46 @@ package import TextProtocol
         link.state == .receiving && replica.commitment != .all && context.membership.configuration.holders.contains(context.id)
     }
 
-    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
-        done(.failure(ReplyError(.notMaster, "only the master removes nodes; it is at \(host.masterWords)")))
-    }
-
-    package var stateWord: String {
-        if replica.trouble != nil { return "apply-failed" }
-        if snapshot.isUnderWay { return "taking-snapshot" }
-        if replica.isWaitingForVerdict { return "rejoining" }
-        guard isDatabaseUp else { return rebuilding.databaseWords == nil ? "database-down" : "database-failed" }
-        if let trouble = context.probe.trouble { return trouble.stateWord }
-        guard case .receiving = link.state else { return link.state.word }
+    package var state: MemberState {
+        if replica.trouble != nil { return .applyFailed }
+        if snapshot.isUnderWay { return .takingSnapshot }
+        if replica.isWaitingForVerdict { return .rejoining }
+        guard isDatabaseUp else { return rebuilding.databaseWords == nil ? .databaseDown : .databaseFailed }
+        if let trouble = context.probe.trouble { return trouble.state }
+        guard case .receiving = link.state else { return link.state.memberState }
         let behind = context.applied.value < replica.mayApply || journal.written < (link.lastHeartbeat?.position ?? .start)
-        return behind ? "catching-up" : "streaming"
+        return behind ? .catchingUp : .streaming
     }
 
     package func nodes() -> [NodeStatus] {
         let all = link.lastHeartbeat?.nodes ?? []
         let told = all.first { $0.id == context.id }
         let own = NodeStatus(
-            id: context.id, role: .slave, address: context.address, state: stateWord, received: journal.received, applied: context.applied.value,
+            id: context.id, role: .slave, address: context.address, state: state, received: journal.received, applied: context.applied.value,
             lagMs: told?.lagMs, lastSeenMs: 0)
         return all.heard(
             msAgo: link.lastHeartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.isHeard, own: own)
     }
 
-    package func statusRows() -> [[String?]] {
-        var rows: [[String?]] = [
-            ["received", "\(journal.received)"], ["committed", commitmentDescription], ["applied", "\(context.applied.value)"],
-            ["link", linkDescription], ["link.received_bytes", "\(link.receivedBytes)"], ["applier", applierDescription],
-            ["journal.files", "\(journal.index.segments.count)"], ["journal.bytes", "\(journal.index.totalBytes)"],
+    package var statusFields: [StatusField] {
+        var fields = [
+            StatusField("received", journal.received), StatusField("committed", committed), StatusField("applied", context.applied.value),
+            StatusField("link", linkDescription), StatusField("link.received_bytes", link.receivedBytes), StatusField("applier", applierDescription),
+            StatusField("journal.files", journal.index.segments.count), StatusField("journal.bytes", journal.index.totalBytes),
         ]
-        rows += shortLog.statusRows + snapshot.statusRows + rebuilding.statusRows
+        fields += shortLog.statusFields + snapshot.statusFields + rebuilding.statusFields
         if let heartbeat = link.lastHeartbeat {
-            rows.append(["master.position", "\(heartbeat.position)"])
-            rows.append(["master.last_heard_ms", "\(EventLoop.nowMs() - link.lastHeartbeatMs)"])
+            fields.append(StatusField("master.position", heartbeat.position))
+            fields.append(StatusField("master.last_heard_ms", EventLoop.nowMs() - link.lastHeartbeatMs))
         }
-        if let lag = nodes().first(where: { $0.id == context.id })?.lagMs { rows.append(["lag_ms", "\(lag)"]) }
-        return rows + host.snapshots.statusRows + binlog.statusRows
+        if let lag = nodes().first(where: { $0.id == context.id })?.lagMs { fields.append(StatusField("lag_ms", lag)) }
+        return fields + host.snapshots.statusFields + context.replicationLog.purge.statusFields
     }
 
-    private var commitmentDescription: String {
+    private var committed: Position {
         switch replica.commitment {
-        case .all: "\(journal.received)"
-        case .upTo(let position): "\(position)"
+        case .all: journal.received
+        case .upTo(let position): position
         }
     }
 
@@ -277,7 +274,7 @@ package import TextProtocol
         return switch link.state {
         case .connecting: "connecting to \(masterWords)"
         case .receiving: "receiving from \(masterWords)"
-        case .away(let why), .refused(let why), .journalFailed(let why): "\(link.state.word): \(why)"
+        case .away(let why), .refused(let why), .journalFailed(let why): "\(link.state.memberState): \(why)"
         case .gone(let why): "needs-snapshot: \(snapshot.trouble ?? why)"
         }
     }
@@ -290,14 +287,13 @@ package import TextProtocol
         }
     }
 
-    package var health: String {
-        guard let lost = shortLog.health else { return healthOfLink }
-        // Omit the link's health here, because it may say that all is well.
-        if case .receiving = link.state, snapshot.words == nil, replica.trouble == nil { return lost }
-        return lost + " " + healthOfLink
+    package var health: Health {
+        guard let lost = shortLog.health else { return linkProblem.map { .problem($0) } ?? .well("this slave has what its master has.") }
+        if case .receiving = link.state, snapshot.words == nil, replica.trouble == nil { return .problem(lost) }
+        return .problem([lost, linkProblem].compactMap { $0 }.joined(separator: " "))
     }
 
-    private var healthOfLink: String {
+    private var linkProblem: String? {
         if let trouble = replica.trouble {
             return "This slave's database does not apply what it receives: \(trouble.description). \(rebuilding.remedy(trouble))"
         }
@@ -315,7 +311,7 @@ package import TextProtocol
                 return "This slave has heard nothing of its master at \(masterWords) for \(silentMs) ms; it serves what it has."
             }
             let behind = context.applied.value < (link.lastHeartbeat?.position ?? .start)
-            return behind ? behindMessage : "All is well: this slave has what its master has."
+            return behind ? behindMessage : nil
         case .connecting, .away: return "This slave \(link.unreachedWords); it serves what it has and tries again."
         case .gone(let why):
             return "This slave needs a snapshot: its master's binlog does not hold what comes next (\(why))."

@@ -1,14 +1,14 @@
+package import AdminAPI
 package import ClusterModel
 package import Consensus
+import DataDirectory
 package import EventLoop
 import MariaDBConnector
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 package import Replication
 import SystemIO
-package import TextProtocol
 
 /// The role of a node that only votes: it responds to the leader's heartbeats and stores the in-sync set. It holds no data.
 @LoopActor package final class WitnessRole: FollowingRole, Follower {
@@ -88,23 +88,22 @@ package import TextProtocol
 
     package var ack: Frame.Ack {
         Frame.Ack(
-            received: .start, applied: .start, state: "voting", heartbeat: link.heardHeartbeat, members: "\(context.membership.configuration.stamp)")
+            received: .start, applied: .start, state: .voting, heartbeat: link.heardHeartbeat, members: "\(context.membership.configuration.stamp)")
     }
 
-    private var stateWord: String { link.state == .receiving ? "voting" : link.state.word }
+    private var state: MemberState { link.state == .receiving ? .voting : link.state.memberState }
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
-            id: context.id, role: .witness, address: context.address, state: stateWord, received: .start, applied: .start, lagMs: nil, lastSeenMs: 0)
+            id: context.id, role: .witness, address: context.address, state: state, received: .start, applied: .start, lagMs: nil, lastSeenMs: 0)
         let heartbeat = link.lastHeartbeat
         return (heartbeat?.nodes ?? []).heard(
             msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.isHeard, own: own)
     }
 
-    package func statusRows() -> [[String?]] {
-        var rows: [[String?]] = [["in_sync", inSyncDescription], ["link", linkDescription]]
-        if link.lastHeartbeat != nil { rows.append(["master.last_heard_ms", "\(EventLoop.nowMs() - link.lastHeartbeatMs)"]) }
-        return rows
+    package var statusFields: [StatusField] {
+        let heard = link.lastHeartbeat.map { _ in [StatusField("master.last_heard_ms", EventLoop.nowMs() - link.lastHeartbeatMs)] } ?? []
+        return [StatusField("in_sync", inSyncDescription), StatusField("link", linkDescription)] + heard
     }
 
     private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
@@ -113,15 +112,15 @@ package import TextProtocol
         switch link.state {
         case .connecting: "connecting to \(masterWords)"
         case .receiving: "attending \(masterWords)"
-        case .away(let why), .refused(let why), .gone(let why), .journalFailed(let why): "\(link.state.word): \(why)"
+        case .away(let why), .refused(let why), .gone(let why), .journalFailed(let why): "\(link.state.memberState): \(why)"
         }
     }
 
-    package var health: String {
+    package var health: Health {
         switch link.state {
-        case .receiving: "All is well: this witness hears its master, and would vote for these nodes: \(inSyncDescription)."
-        case .connecting, .away: "This witness \(link.unreachedWords); it tries again, and votes meanwhile."
-        case .refused(let why), .gone(let why), .journalFailed(let why): "This witness was refused by its master: \(why)"
+        case .receiving: .well("this witness hears its master, and would vote for these nodes: \(inSyncDescription).")
+        case .connecting, .away: .problem("This witness \(link.unreachedWords); it tries again, and votes meanwhile.")
+        case .refused(let why), .gone(let why), .journalFailed(let why): .problem("This witness was refused by its master: \(why)")
         }
     }
 
@@ -133,7 +132,4 @@ package import TextProtocol
     package func linkArrived(_ channel: Channel, rest: [UInt8]) { host.refuseLink(channel, of: "witness") }
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(host.witnessRefusal)) }
 
-    package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void) {
-        done(.failure(ReplyError(.notMaster, "only the master removes nodes; it is at \(host.masterWords)")))
-    }
 }

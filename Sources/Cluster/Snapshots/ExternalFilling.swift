@@ -1,10 +1,11 @@
 import ClusterModel
+import DataDirectory
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MariaDBServer
 import NodeCore
 import NodeLogging
-import NodeStorage
 import TableChecksums
 
 /// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be replaced.
@@ -28,25 +29,13 @@ import TableChecksums
 
     // MARK: Origin of the contents
 
-    /// Lists the non-empty databases, except the system databases and the node's own.
-    private func userDatabases(_ done: @escaping @LoopActor (Result<[String], DatabaseError>) -> Void) {
-        let notOwn = "NOT IN \(DefinitionSQL.systems)"
-        context.control.query(
-            """
-            SELECT table_schema AS name FROM information_schema.tables WHERE table_schema \(notOwn) \
-            UNION SELECT routine_schema FROM information_schema.routines WHERE routine_schema \(notOwn) \
-            UNION SELECT event_schema FROM information_schema.events WHERE event_schema \(notOwn)
-            """
-        ) { result in done(result.map { $0.rows.compactMap { $0.first ?? nil }.filter { $0 != "ddbnode" } }) }
-    }
-
     /// Determines the origin of the server's contents. Call after connecting, if no load is pending.
     func lookAround(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
             let files = try files()
             try files.discard()
             guard try files.origin() != .cluster else { return done(nil) }
-            userDatabases { [weak self] result in
+            context.database.contents.userDatabases { [weak self] result in
                 do {
                     let names = try result.get()
                     if names.isEmpty { try files.keep(.cluster) }
@@ -63,10 +52,10 @@ import TableChecksums
 
     /// Marks the contents as foreign if the server has executed nothing from the cluster's log.
     private func checkPosition(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
-        context.control.query("SELECT @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_pos AS binlog") { result in
+        context.database.readPositions { result in
             do {
                 let found = try result.get()
-                if (found["slave"] ?? "").isEmpty, (found["binlog"] ?? "").isEmpty { try files.keep(.own) }
+                if !found.hasReplicated, !found.hasLogged { try files.keep(.own) }
                 done(nil)
             } catch {
                 done("its GTID position could not be read: \(error)")
@@ -86,7 +75,7 @@ import TableChecksums
 
     /// Calls `done` with the reason the server's contents must not be replaced, or with nil if they may be.
     func whyNotReplaceable(_ done: @escaping @LoopActor (String?) -> Void) {
-        userDatabases { [weak self] result in
+        context.database.contents.userDatabases { [weak self] result in
             guard let self else { return }
             do {
                 let names = try result.get()
@@ -95,7 +84,7 @@ import TableChecksums
                 done(
                     """
                     the external database holds databases that are not known to be this cluster's (\(some)), and a snapshot would replace them: \
-                    move them elsewhere, or fill it by hand (Docs/Operations.md, "Rebuilding a slave")
+                    move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, "Rebuilding a slave")
                     """)
             } catch {
                 done("the external server's databases can't be listed: \(error)")
@@ -118,29 +107,9 @@ import TableChecksums
         retry = context.loop.after(milliseconds: wait) { [weak self] in
             guard let self, self.loads == number else { return }
             self.context.log.notice("loading the snapshot into the database", ["position": "\(position)"])
-            self.clear(number) { problem in if let problem { done(problem) } else { self.run(number, done) } }
-        }
-    }
-
-    /// Drops every database except the system databases.
-    private func clear(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
-        // Trusting function creators is safe: the donor accepted these functions, and their effects are logged as rows.
-        let before = ["STOP SLAVE", "SET GLOBAL log_bin_trust_function_creators=1", "SET SESSION sql_log_bin=0, foreign_key_checks=0"]
-        context.control.queries(before) { [weak self] result in
-            if case .failure(let error) = result { return done("\(error)") }
-            self?.context.control.query("SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(DefinitionSQL.systems)") {
-                found in
-                guard let self, self.loads == number else { return }
-                do {
-                    let names = try found.get().rows.compactMap { $0.first ?? nil }
-                    let drops = names.map { "DROP DATABASE \(Quoting.name($0))" }
-                    self.context.control.queries(drops + ["SET SESSION sql_log_bin=1, foreign_key_checks=1"]) { result in
-                        guard self.loads == number else { return }
-                        if case .failure(let error) = result { done("\(error)") } else { done(nil) }
-                    }
-                } catch {
-                    done("\(error)")
-                }
+            self.context.database.contents.dropAll(if: { self.loads == number }) { result in
+                guard self.loads == number else { return }
+                if case .failure(let error) = result { done("\(error)") } else { self.run(number, done) }
             }
         }
     }

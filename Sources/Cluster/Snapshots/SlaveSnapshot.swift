@@ -1,15 +1,17 @@
+package import AdminAPI
 package import ClusterModel
+import DataDirectory
 import Dispatch
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MariaDBServer
 import NodeConfig
 package import NodeCore
 import NodeLogging
-import NodeStorage
 package import Replication
+import ReplicationLog
 import SystemIO
-package import TextProtocol
 
 /// A slave's snapshot transfer: decides whether one is needed, retries until one is complete, and replaces the old files with the new ones.
 ///
@@ -107,10 +109,10 @@ package import TextProtocol
         words.map { ReplyError(.notReady, "this slave takes a snapshot of the cluster's data: \($0); try again later") }
     }
 
-    package var statusRows: [[String?]] {
-        var rows: [[String?]] = [["snapshot", words ?? trouble.map { "none: \($0)" } ?? "none"]]
-        if case .taking(let taking) = state { rows.append(["snapshot.bytes", "\(taking.bytes)"]) }
-        return rows
+    package var statusFields: [StatusField] {
+        var fields = [StatusField("snapshot", words ?? trouble.map { "none: \($0)" } ?? "none")]
+        if case .taking(let taking) = state { fields.append(StatusField("snapshot.bytes", taking.bytes)) }
+        return fields
     }
 
     // MARK: Deciding
@@ -277,11 +279,10 @@ package import TextProtocol
             guard let position = try SnapshotFiles(directory: context.directory.path).pending(), let gtid = position.gtid else { return done(nil) }
             state = .replacing(position)
             // If the position were set behind the tables' contents, the following transactions would be applied twice.
-            context.control.query("SELECT @@GLOBAL.gtid_slave_pos AS slave") { [weak self] result in
+            context.database.readPositions { [weak self] result in
                 guard let self else { return }
-                let told: SmallResult
-                do { told = try result.get() } catch { return done("the snapshot's position could not be read: \(error)") }
-                let found = Position(list: told["slave"] ?? "") ?? .start
+                let found: Position
+                do { found = try result.get().slave } catch { return done("the snapshot's position could not be read: \(error)") }
                 guard found > position else { return self.setPosition(position, gtid, done) }
                 let problem = "it holds \(found) but the donor reported \(position)"
                 if !self.databaseFailed(problem) { done(problem) }
@@ -309,13 +310,8 @@ package import TextProtocol
     }
 
     private func setPosition(_ position: Position, _ gtid: GTID, _ done: @escaping @LoopActor (String?) -> Void) {
-        // The position must be durable before the pending marker is removed, and a slave's database does not sync each commit. Set the
-        // binlog state first: after an unsynced commit it would wait up to a second for the server's next flush.
-        let statements = [
-            "STOP SLAVE", "RESET MASTER", "SET GLOBAL gtid_binlog_state='\(gtid)'", "SET GLOBAL gtid_slave_pos='\(gtid)'",
-            "FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS",
-        ]
-        context.control.queries(statements) { [weak self] result in
+        // The position must be durable before the pending marker is removed.
+        context.database.replica.setPosition(gtid) { [weak self] result in
             guard let self else { return }
             switch result {
             case .success: self.accept(position, done)

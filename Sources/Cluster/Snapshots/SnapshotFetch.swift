@@ -1,11 +1,11 @@
 import ClusterModel
+import DataDirectory
 import Digests
 import EventLoop
 import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 import PeerTransport
 import Replication
 

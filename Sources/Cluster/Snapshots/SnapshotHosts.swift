@@ -1,7 +1,7 @@
 package import ClusterModel
 package import EventLoop
 import NodeCore
-package import NodeStorage
+package import ReplicationLog
 
 /// The node whose database is copied, as the snapshot server sees it.
 @LoopActor package protocol SnapshotDonor: AnyObject {

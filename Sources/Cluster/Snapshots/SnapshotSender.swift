@@ -1,13 +1,14 @@
 import ClusterModel
+import DataDirectory
 package import Digests
 import Dispatch
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MariaDBServer
 import NodeConfig
 package import NodeCore
 import NodeLogging
-import NodeStorage
 package import Replication
 import Telemetry
 
@@ -31,7 +32,7 @@ extension StreamHash: StreamDigest {}
     /// The replica being copied, if this node is a slave.
     private var replica: (any CopiedReplica)?
     /// The schema fingerprint at the start of a logical copy.
-    private var definitions: DefinitionsMark?
+    private var definitions: String?
     /// The number of outstanding read requests. The next pieces are read while one is being sent.
     private var asked = 0
     private static let askedMax = 4
@@ -84,11 +85,11 @@ extension StreamHash: StreamDigest {}
     /// again. A slave stops its SQL thread, and a master compares its schema fingerprint afterwards.
     private func holdDefinitions(_ done: @escaping @LoopActor () -> Void) {
         if replica != nil {
-            return context.control.query("STOP SLAVE SQL_THREAD") { [weak self] result in
+            return context.database.replica.stopApplying { [weak self] result in
                 if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
             }
         }
-        DefinitionsMark.find(context.control) { [weak self] result in
+        context.database.contents.readSchemaFingerprint { [weak self] result in
             switch result {
             case .success(let mark):
                 self?.definitions = mark
@@ -124,7 +125,7 @@ extension StreamHash: StreamDigest {}
         case .finished(let summary):
             guard let definitions else { return finish(summary) }
             self.definitions = nil
-            DefinitionsMark.find(context.control) { [weak self] result in
+            context.database.contents.readSchemaFingerprint { [weak self] result in
                 guard let self, !self.isOver else { return }
                 switch result {
                 case .success(definitions): self.finish(summary)

@@ -1,3 +1,4 @@
+package import AdminAPI
 import ClusterModel
 package import EventLoop
 import MariaDBServer
@@ -54,7 +55,9 @@ package import Replication
 
     /// The progress of the current transfer.
     package var progress: String? { queue.current.flatMap { senders[$0]?.progress } }
-    package var statusRows: [[String?]] { [["snapshot.serving", progress ?? "none"], ["snapshot.waiting", "\(queue.waiting.count)"]] }
+    package var statusFields: [StatusField] {
+        [StatusField("snapshot.serving", progress ?? "none"), StatusField("snapshot.waiting", queue.waiting.count)]
+    }
 
     /// Aborts all transfers with the given reason.
     package func close(_ why: String) {

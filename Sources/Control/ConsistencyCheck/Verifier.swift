@@ -1,12 +1,12 @@
+package import AdminAPI
 package import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
 package import NodeCore
 import NodeLogging
-import NodeStorage
 import SystemIO
 package import TableChecksums
-package import TextProtocol
 
 /// The services that verification needs from the node that it runs on.
 @LoopActor package protocol VerifyHost: AnyObject {
@@ -106,11 +106,10 @@ package import TextProtocol
     /// The progress of the run that this node coordinates.
     package var progress: String? { run?.progress }
 
-    package var statusRows: [[String?]] {
-        var rows: [[String?]] = []
-        if let words = progress ?? last { rows.append(["verify", words]) }
-        if worker != nil, run == nil { rows.append(["verify.read_by", "another node, which compares this one with the master"]) }
-        return rows
+    package var statusFields: [StatusField] {
+        var fields = (progress ?? last).map { [StatusField("verify", $0)] } ?? []
+        if worker != nil, run == nil { fields.append(StatusField("verify.read_by", "another node, which compares this one with the master")) }
+        return fields
     }
 
     package func stop() {

@@ -1,6 +1,5 @@
 package import ClusterModel
 package import TableChecksums
-package import TextProtocol
 
 /// The result of a verification.
 package struct VerifyOutcome {

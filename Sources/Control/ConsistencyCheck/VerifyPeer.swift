@@ -3,6 +3,7 @@ import Digests
 import EventLoop
 import NodeConfig
 import NodeCore
+import PeerProtocol
 import PeerTransport
 import Replication
 import TableChecksums
@@ -54,7 +55,7 @@ import TableChecksums
         let limit = Self.answerMs(request)
         let timer = context.loop.after(milliseconds: limit) { [weak self] in self?.fail("it did not answer in \(limit) ms") }
         defer { context.loop.cancel(timer) }
-        channel.ask(request.fields)
+        channel.ask(.verify(request))
         return try await answer.value()
     }
 

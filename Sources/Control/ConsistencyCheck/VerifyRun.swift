@@ -1,9 +1,8 @@
-import ClusterModel
+package import ClusterModel
 package import EventLoop
 package import NodeCore
 import NodeLogging
 import TableChecksums
-package import TextProtocol
 
 /// A verification that this node coordinates. Compares each node's tables with the master's, chunk by chunk, in snapshots at one GTID.
 @LoopActor package final class VerifyRun {

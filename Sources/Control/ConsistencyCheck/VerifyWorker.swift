@@ -1,5 +1,6 @@
 import ClusterModel
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 package import NodeCore
 import NodeLogging
@@ -71,7 +72,7 @@ package import TableChecksums
         verifier.host.positionHold?.end()
         context.applied.cancel(wait)
         // Kill a read in progress, because its result is no longer needed.
-        if let connection, connection.inFlight > 0 { context.control.query("KILL CONNECTION \(connection.connectionID)") { _ in } }
+        if let connection, connection.inFlight > 0 { context.database.kill(connection: connection.connectionID) }
         connection?.close()
         connection = nil
         failPendingRequest?()

@@ -1,5 +1,5 @@
 package import ClusterModel
-package import TextProtocol
+import TextProtocol
 
 /// The options of `ddbnode verify`.
 package struct VerifyOptions: Sendable {

@@ -1,9 +1,10 @@
+import Authentication
 import EventLoop
 import HTTPProtocol
 import SessionRuntime
 import Telemetry
 
-/// One connection of HTTP: a request at a time, each within the time of `ClientService.visitors`.
+/// One connection of HTTP: a request at a time, each within the time of `ClientService.httpConnections`.
 final class HTTPConnection: ChannelHandler {
     /// Beyond so many, one goes of the host that has the most.
     private static let countMax = 256
@@ -30,11 +31,11 @@ final class HTTPConnection: ChannelHandler {
         liftDeadline()
         guard channel.isOpen else { return }
         let most = DescriptorReserve.has(channel.descriptor) ? Self.countMaxInWant : Self.countMax
-        service.visitors.enter(self, of: host, placesMax: most) { [channel] _ in channel.close() }
+        service.httpConnections.enter(self, of: host, placesMax: most) { [channel] _ in channel.close() }
     }
 
     /// For an operator's request, which has limits of its own.
-    func liftDeadline() { service.visitors.leave(self) }
+    func liftDeadline() { service.httpConnections.leave(self) }
 
     // MARK: Requests
 
@@ -63,7 +64,7 @@ final class HTTPConnection: ChannelHandler {
         renewDeadline()
         if isLast { return channel.closeWhenSent() }
         // Behind what others have asked meanwhile.
-        service.loop.callback { [self] in
+        service.environment.loop.callback { [self] in
             request = nil
             proceed()
         }.call()

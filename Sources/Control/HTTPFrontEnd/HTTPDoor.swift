@@ -16,14 +16,14 @@ package struct HTTPDoor {
 
     /// On this loop, as long as the process lives: connections that it has no time for wait in the kernel, and take nothing of the node's.
     package func listen(_ bound: Listener.Bound) throws(SystemError) {
-        _ = try Listener(service.loop, bound, accepted: accepted) { _ in service.ranOut(of: .descriptors) }
+        _ = try Listener(service.environment.loop, bound, accepted: accepted) { _ in service.environment.ranOut(of: .descriptors) }
     }
 
     private func accepted(_ descriptor: Int32) {
-        let channel = Channel(service.loop, descriptor)
-        channel.offer = { [service] in service.common.encryption.offer() }
+        let channel = Channel(service.environment.loop, descriptor)
+        channel.offer = { [service] in service.environment.common.encryption.offer() }
         let connection = HTTPConnection(service, channel) { HTTPExchange(self, $0, $1).begin() }
-        do throws(SystemError) { try channel.start(connection) } catch { return service.ranOut(of: .descriptors) }
+        do throws(SystemError) { try channel.start(connection) } catch { return service.environment.ranOut(of: .descriptors) }
         connection.renewDeadline()
     }
 }

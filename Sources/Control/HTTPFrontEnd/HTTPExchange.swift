@@ -24,11 +24,12 @@ struct HTTPExchange {
     }
 
     func begin() {
-        guard service.common.encryption.lets(connection.channel) else {
+        guard service.environment.common.encryption.lets(connection.channel) else {
             return refuse(.forbidden, "this node takes clients by TLS alone (tls.clients is \"require\"): use https")
         }
-        guard !service.common.encryption.hasRevoked(connection.channel.transport) else { return connection.channel.close() }
-        if let order = Order(rawValue: request.path) { return allowing(["POST"]) { perform(order) } }
+        guard !service.environment.common.encryption.hasRevoked(connection.channel.transport) else { return connection.channel.close() }
+        let operating = OperatorRequest(environment: service.environment, connection: connection, request: request)
+        if let route = AdminRoute(rawValue: request.path) { return allowing(["POST"]) { operating.perform(route) } }
         let looking = ["GET", "HEAD", "OPTIONS"]
         if let probe = Probe(path: request.path) { return allowing(looking) { tell(probe) } }
         switch request.path {
@@ -38,8 +39,8 @@ struct HTTPExchange {
             let type = "text/plain; version=0.0.4; charset=utf-8"
             allowing(looking) { tell({ $0.metrics }, as: { HTTPResponse(.ok, type: type, body: $0.bytes) }) }
         case "/cluster": allowing(looking) { tell({ $0.cluster }, as: { HTTPResponse(.ok, $0.document(isForOperator: false)) }) }
-        case "/history": allowing(looking) { ifOperator { _ in tell({ $0.events }, as: { HTTPResponse(.ok, Observer.history($0)) }) } }
-        case "/live": allowing(["GET"]) { ifOperator(watch) }
+        case "/history": allowing(looking) { operating.authorize { _ in tell({ $0.events }, as: { HTTPResponse(.ok, Observer.history($0)) }) } }
+        case "/live": allowing(["GET"]) { operating.authorize { operating.stream(door.feed, to: $0) } }
         default: refuse(.notFound, "there is nothing here; try /, /primary, /replica, /health, /cluster, /history or /metrics")
         }
     }
@@ -55,13 +56,13 @@ struct HTTPExchange {
     /// The node's own loop finds it out; it is written here.
     private func tell<Value>(_ source: @escaping @LoopActor @Sendable (Observer) -> Paced<Value>, as response: @escaping (Value) -> HTTPResponse) {
         var isLate = false
-        let timer = service.loop.after(milliseconds: Self.aliveMs) {
+        let timer = service.environment.loop.after(milliseconds: Self.aliveMs) {
             isLate = true
             refuse(.unavailable, "the node's own loop has not answered for \(Self.aliveMs) ms")
         }
-        let found = service.loop.await { (value: Value) in
+        let found = service.environment.loop.await { (value: Value) in
             guard !isLate else { return }
-            service.loop.cancel(timer)
+            service.environment.loop.cancel(timer)
             if connection.channel.isOpen { connection.answer(response(value)) }
         }
         LoopActor.post { [observer = door.observer] in source(observer).get { found.give($0) } }
@@ -73,7 +74,7 @@ struct HTTPExchange {
         if lag == nil, request.query["lag"] != nil { return refuse(.badRequest, "lag is a size or a time, such as 1048576, 16MB, 500ms or 5s") }
         if request.path == "/", request.headers["accept"]?.contains("text/html") ?? false { return connection.answer(page(.ok)) }
         tell({ $0.report }) { node in
-            let hasTags = probe.matches(tags: service.settings.http.tags, query: request.query)
+            let hasTags = probe.matches(tags: service.environment.settings.http.tags, query: request.query)
             let status: HTTPStatus =
                 hasTags && probe.passes(node, lag: lag, replicationState: request.query["replication_state"]) ? .ok : .unavailable
             return request.path == "/" ? page(status) : HTTPResponse(status, node.document)

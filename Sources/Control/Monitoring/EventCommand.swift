@@ -1,9 +1,9 @@
+import DataDirectory
 import EventLoop
 import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 import Telemetry
 
 /// Runs `events.command` for each incident, in their order. Nothing waits for it.

@@ -4,6 +4,7 @@ import EventLoop
 import NodeConfig
 import NodeCore
 import NodeLogging
+import PeerProtocol
 import PeerTransport
 package import Telemetry
 
@@ -32,8 +33,8 @@ extension Observer {
         guard let details = FlatJSON.members(of: Array(event.details.utf8)), details[Incident.origin] == nil else { return }
         command.add(Incident(time: event.time, node: "\(context.id)", what: event.what, details: details))
         guard Incident.shared.contains(event.what) else { return }
-        let copy = Inquiry.incident(time: event.time, what: event.what, details: event.details)
-        for other in others { line(to: other).askOnce(copy.fields, milliseconds: Self.tableMs) { _ in } }
+        let copy = MonitoringRequest.incident(time: event.time, what: event.what, details: event.details)
+        for other in others { line(to: other).askOnce(.monitoring(copy), milliseconds: Self.tableMs) { _ in } }
     }
 
     /// A master notes who goes and comes.
@@ -61,7 +62,7 @@ extension Observer {
         }
     }
 
-    /// Of the answers to `Inquiry.events`; on any thread.
+    /// Of the answers to `MonitoringRequest.events`; on any thread.
     package nonisolated static func history(_ answers: Answers) -> Document {
         let incidents = answers.flatMap { node, rows in
             (rows ?? []).compactMap { row -> Incident? in

@@ -3,6 +3,7 @@ import Consensus
 package import EventLoop
 import NodeCore
 import NodeLogging
+import PeerProtocol
 import PeerTransport
 import SessionRuntime
 import Telemetry
@@ -67,13 +68,13 @@ import Telemetry
     }
 
     private func ask(
-        _ id: NodeID, _ source: Source, _ inquiry: Inquiry, milliseconds: Int = Observer.reportMs,
+        _ id: NodeID, _ source: Source, _ inquiry: MonitoringRequest, milliseconds: Int = Observer.reportMs,
         done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void
     ) {
         guard id != context.id else { return observer.answer(inquiry, of: "\(id)", done: done) }
         if source.line == nil { source.line = observer.others.first { $0.id == id }.map(observer.line) }
         guard let line = source.line else { return done(nil) }
-        line.ask(inquiry.fields, milliseconds: milliseconds, done: done)
+        line.ask(.monitoring(inquiry), milliseconds: milliseconds, done: done)
     }
 
     private func poll(_ id: NodeID, _ source: Source) {

@@ -1,8 +1,9 @@
 import ClusterModel
 import Consensus
+import DataDirectory
 import EventLoop
 import NodeCore
-import NodeStorage
+import PeerProtocol
 import PeerTransport
 import Telemetry
 
@@ -10,7 +11,7 @@ import Telemetry
 extension Observer {
     func tellPause(to id: NodeID) {
         guard context.directory.state.pausedFor != nil, let member = others.first(where: { $0.id == id }) else { return }
-        line(to: member).askOnce(Inquiry.pause(context.id).fields, milliseconds: Self.tableMs) { _ in }
+        line(to: member).askOnce(.monitoring(.pause(context.id)), milliseconds: Self.tableMs) { _ in }
     }
 
     /// To be called every few seconds.
@@ -18,7 +19,7 @@ extension Observer {
         guard context.directory.state.pausedFor != nil, let master = others.first(where: { $0.id == host.elections.leader }) else {
             return pauseDoubts = 0
         }
-        line(to: master).askOnce(Inquiry.report.fields, milliseconds: Self.reportMs) { [self] rows in
+        line(to: master).askOnce(.monitoring(.report), milliseconds: Self.reportMs) { [self] rows in
             let isOver = rows.flatMap { NodeReport(rows: $0) }.map { $0.isMaster && !$0.isPaused } ?? false
             pauseDoubts = isOver ? pauseDoubts + 1 : 0
             // The first time, the pause may have been on its way there.

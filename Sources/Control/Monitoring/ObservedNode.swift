@@ -16,6 +16,6 @@ package import Telemetry
     var differs: Bool { get }
     var clients: ClientLoops { get }
     var elections: ElectionDriver { get }
-    /// See `Inquiry.pause`; false where it could not be stored.
+    /// See `MonitoringRequest.pause`; false where it could not be stored.
     func keep(pausedFor master: NodeID?) -> Bool
 }

@@ -1,11 +1,13 @@
 package import ClusterModel
 import Consensus
+import DataDirectory
 package import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeConfig
 package import NodeCore
 import NodeLogging
-import NodeStorage
+package import PeerProtocol
 import PeerTransport
 import Replication
 import SessionRuntime
@@ -45,7 +47,7 @@ package import Telemetry
         askAll(.events, milliseconds: Self.reportMs, $0)
     }
     package private(set) lazy var sessions = table(.sessions, SessionRow.columns)
-    package private(set) lazy var digests = table(.digests(most: Inquiry.digestsMax), DigestTable.columns)
+    package private(set) lazy var digests = table(.digests(most: MonitoringRequest.digestsMax), DigestTable.columns)
 
     package init(_ context: NodeContext, for host: any ObservedNode) {
         (self.context, command) = (context, EventCommand(context))
@@ -83,7 +85,7 @@ package import Telemetry
         metrics.loops = host.clients.meters.map { ($0.name, $0.meter.measures) }
         if let present = host.redundancy?.present.map(\.id) { metrics.members = others.map { ("\($0.id)", present.contains($0.id)) } }
         (metrics.sequence, metrics.differs, metrics.crashes) = (
-            Int(clamping: context.applied.value.sequence), host.differs, context.database?.crashes ?? 0
+            Int(clamping: context.applied.value.sequence), host.differs, context.database.server?.crashes ?? 0
         )
         (metrics.clientsMax, metrics.pool) = (settings.limits.connectionsMax, (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax))
         metrics.disk = context.probe.space.map {
@@ -95,7 +97,7 @@ package import Telemetry
     }
 
     /// `done` hears nil where it could not be done.
-    package func answer(_ inquiry: Inquiry, of asker: String, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
+    package func answer(_ inquiry: MonitoringRequest, of asker: String, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
         switch inquiry {
         case .report:
             var report = host.report
@@ -125,7 +127,7 @@ package import Telemetry
     }
 
     /// Every member, this one among them, in the order of their numbers.
-    package func askAll(_ inquiry: Inquiry, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (Answers) -> Void) {
+    package func askAll(_ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (Answers) -> Void) {
         let others = others
         var answers: Answers = []
         let take: @LoopActor @Sendable (NodeID, [[String?]]?) -> Void = { node, rows in
@@ -133,13 +135,13 @@ package import Telemetry
             answers.append((node, rows))
             if answers.count > others.count { done(answers.sorted { $0.node < $1.node }) }
         }
-        for other in others { line(to: other).askOnce(inquiry.fields, milliseconds: milliseconds ?? Self.tableMs) { take(other.id, $0) } }
+        for other in others { line(to: other).askOnce(.monitoring(inquiry), milliseconds: milliseconds ?? Self.tableMs) { take(other.id, $0) } }
         answer(inquiry, of: "\(context.id)") { [id = context.id] in take(id, $0) }
         context.loop.after(milliseconds: Self.tableMs) { [id = context.id] in take(id, nil) }
     }
 
     /// Each row behind its node's number; a node that does not answer has a row that says so.
-    private func table(_ inquiry: Inquiry, _ columns: [String]) -> Paced<[[String?]]> {
+    private func table(_ inquiry: MonitoringRequest, _ columns: [String]) -> Paced<[[String?]]> {
         let missing: [String?] = Array(repeating: nil, count: columns.count - 1) + ["(this node does not answer)"]
         return Paced(context.loop, restMs: 100) { [unowned self] done in
             askAll(inquiry) { answers in

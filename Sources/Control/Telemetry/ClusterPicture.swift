@@ -8,7 +8,6 @@ package struct ClusterPicture: Sendable {
     /// A slave further behind, or a database silent for longer, is pointed out.
     private static let lagMs = 750
     private static let silentMs = 750
-    private static let usualStates: Set<String> = ["serving", "streaming", "catching-up", "voting"]
 
     private let name: String
     private let configuration: Configuration
@@ -26,10 +25,10 @@ package struct ClusterPicture: Sendable {
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
 
     package var verdict: (level: Level, words: String) {
-        if own.state == "removed" { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
+        if own.state == .removed { return (.critical, "This node was removed from the cluster, and knows nothing of it: ask another.") }
         let reached = configuration.voters.count { report(Int($0.rawValue)) != nil }
         guard let master else {
-            if let next = reports.first(where: { $0.state == "taking-over" }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
+            if let next = reports.first(where: { $0.state == .takingOver }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
             if reports.contains(where: \.hearsMaster) { return (.critical, "The master does not answer this node, but was heard a moment ago.") }
             if reached < configuration.majority {
                 return (.critical, "No writes through this node: it is cut off from the others, or they are down.")
@@ -51,13 +50,13 @@ package struct ClusterPicture: Sendable {
     /// What is wrong with that node, as the end of a sentence.
     package func problem(of id: Int) -> String? {
         guard let node = report(id) else { return "does not answer" }
-        if node.state == "removed" { return "was removed from the cluster" }
-        if node.state == "taking-over" { return "takes over as master" }
-        if node.state == "taking-snapshot" { return "is being built from a snapshot" }
+        if node.state == .removed { return "was removed from the cluster" }
+        if node.state == .takingOver { return "takes over as master" }
+        if node.state == .takingSnapshot { return "is being built from a snapshot" }
         if node.silentMs > Self.silentMs { return "has a database that does not answer" }
         if !node.isDatabaseWell, !node.isWitness { return "has no working database (\(node.state))" }
         if !node.isMaster, !node.hearsMaster { return "hears no master" }
-        if !Self.usualStates.contains(node.state) { return "is in the state \(node.state)" }
+        if !node.state.isWorking { return "is in the state \(node.state)" }
         if !node.isServing { return "serves no clients" }
         if let lag = node.lagMs, lag > Self.lagMs { return "is \(max(1, lag / 1000)) s behind the master" }
         if node.lagMs == nil, !node.isMaster, !node.isWitness { return "is behind the master since its start" }
@@ -83,7 +82,7 @@ package struct ClusterPicture: Sendable {
         let drivers = NodeAddress(node.mysql)
         members += [
             ("role", .text(node.isMaster ? "leader" : node.isWitness ? "witness" : "replica")),
-            ("state", .text(node.state == "serving" ? "running" : node.state)),
+            ("state", .text(node.state == .serving ? "running" : "\(node.state)")),
             ("host", .text(drivers?.host)), ("port", .number(drivers.map { Int($0.port) })), ("api_url", .text(node.http.isEmpty ? nil : node.http)),
             ("timeline", .number(node.epoch)), ("applied", .text(node.applied)), ("lag", .number(node.lagBytes)), ("lag_ms", .number(node.lagMs)),
             ("sync", .flag(node.isSynchronous)), ("clients", .number(node.clients)),

@@ -37,7 +37,7 @@ package struct NodeMetrics: Sendable {
         let identity = [label("cluster", cluster), label("node", "\(node.id)"), label("version", DDBVersion.text)]
         out.gauges("info", "Which node this is; always 1.", [(identity.joined(separator: ","), 1)])
         out.gauges(
-            "role", "1 for the role that it has.", ["master", "slave", "candidate", "witness"].map { (label("role", $0), $0 == node.role ? 1 : 0) })
+            "role", "1 for the role that it has.", ReportedRole.allCases.map { (label("role", $0.rawValue), $0 == node.role ? 1 : 0) })
         out.gauge("start_time", "When it was started, since 1970.", milliseconds: startedMs)
         out.flag("serving", "Whether it answers reads.", node.isServing)
         out.flag("writable", "Whether it is master and takes writes.", node.takesWrites)
@@ -57,7 +57,7 @@ package struct NodeMetrics: Sendable {
     private func tellReplication(_ out: inout Exposition) {
         out.gauge("applied_sequence", "The number of the last transaction that can be read here.", node.isServing && !node.isWitness ? sequence : nil)
         out.flag("master_heard", "Whether a slave or witness hears its master.", node.isMaster ? nil : node.hearsMaster)
-        out.flag("apply_failed", "Whether its database can't apply a transaction.", node.state == "apply-failed")
+        out.flag("apply_failed", "Whether its database can't apply a transaction.", node.state == .applyFailed)
         out.gauge("replication_lag", "How far a slave is behind its master.", milliseconds: node.lagMs)
         out.gauge("replication_lag_bytes", "How much of the log a slave has not applied, estimated.", node.lagBytes)
         out.histograms("replication_lag_observed", "A slave's lag, every two seconds.", [("", measures.lags)])
@@ -66,7 +66,7 @@ package struct NodeMetrics: Sendable {
         out.gauge("journal_bytes", "The size of a slave's journal.", journal?.bytes)
         out.gauge("journal_max_bytes", "The size at which a slave stops receiving.", journal?.bytesMax)
         out.gauge("journal_files", "The files of a slave's journal.", journal?.files)
-        out.flag("snapshot_in_progress", "Whether it is being built from a snapshot.", node.state == "taking-snapshot")
+        out.flag("snapshot_in_progress", "Whether it is being built from a snapshot.", node.state == .takingSnapshot)
         let snapshots = [(label("direction", "taken"), measures.snapshotsTaken), (label("direction", "given"), measures.snapshotsGiven)]
         out.histograms("snapshot_duration", "Whole copies of a database, by mariadb-backup or mariadb-dump.", snapshots)
         out.counters("snapshot_failures", "Copies that broke off.", [("", measures.snapshotsFailed)])

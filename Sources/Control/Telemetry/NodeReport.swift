@@ -1,11 +1,12 @@
+package import ClusterModel
+
 /// How one node is, by its own word.
 package struct NodeReport: Equatable, Sendable {
     package var id = 0
     package var epoch = 0
-    /// `master`, `slave`, `candidate` or `witness`.
-    package var role = ""
-    /// As in `.nodes`.
-    package var state = ""
+    /// Nil for a role of a later release.
+    package var role: ReportedRole?
+    package var state = MemberState.starting
     package var health = ""
     package var applied = ""
     /// Where drivers and browsers connect; empty: nowhere.
@@ -38,14 +39,15 @@ package struct NodeReport: Equatable, Sendable {
 
     package init() {}
 
-    package var isMaster: Bool { role == "master" }
-    package var isWitness: Bool { role == "witness" }
+    package var isMaster: Bool { role == .master }
+    package var isWitness: Bool { role == .witness }
 
     /// What a probe is told besides its status, by Patroni's names.
     package var document: Document {
         .object([
             ("name", .text("\(id)")), ("role", .text(isMaster ? "primary" : isWitness ? "witness" : "replica")),
-            ("state", .text(isServing ? "running" : state)), ("replication_state", .text(isMaster ? nil : state)), ("timeline", .number(epoch)),
+            ("state", .text(isServing ? "running" : "\(state)")), ("replication_state", .text(isMaster ? nil : "\(state)")),
+            ("timeline", .number(epoch)),
             ("lag", .number(lagBytes)), ("lag_ms", .number(lagMs)), ("pause", .flag(isPaused)),
         ])
     }
@@ -53,8 +55,17 @@ package struct NodeReport: Equatable, Sendable {
 
 /// Between nodes: a row for each type of value. Later versions append to the rows.
 extension NodeReport {
+    private var roleName: String {
+        get { role?.rawValue ?? "" }
+        set { role = ReportedRole(rawValue: newValue) }
+    }
+    private var stateName: String {
+        get { state.description }
+        set { state = MemberState(name: newValue) }
+    }
+
     private static var texts: [WritableKeyPath<Self, String>] {
-        [\.role, \.state, \.health, \.applied, \.mysql, \.http, \.troubles, \.progress, \.lastEvent]
+        [\.roleName, \.stateName, \.health, \.applied, \.mysql, \.http, \.troubles, \.progress, \.lastEvent]
     }
     private static var flags: [WritableKeyPath<Self, Bool>] {
         [\.isDatabaseWell, \.isServing, \.takesWrites, \.hearsMaster, \.isSynchronous, \.isPaused, \.failsOver]

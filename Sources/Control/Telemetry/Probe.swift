@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// What a load balancer asks a node, by Patroni's names and meanings. Source: Patroni's "REST API", health check endpoints.
 package enum Probe: Sendable {
     case primary, leader, replica, readOnly, synchronous, readOnlySynchronous, asynchronous, liveness, readiness, health
@@ -24,9 +26,9 @@ package enum Probe: Sendable {
     package func passes(_ node: NodeReport, lag: LagLimit? = nil, replicationState: String? = nil) -> Bool {
         let isMaster = node.isMaster && node.isServing
         // As in Patroni, a slave streams while it receives the log, whether or not it has applied all of it.
-        let isStreaming = node.hearsMaster && ["streaming", "catching-up"].contains(node.state)
-        let isInState = replicationState.map { $0 == "streaming" ? isStreaming : $0 == node.state } ?? true
-        let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != "apply-failed" && isInState && lag?.allows(node) ?? true
+        let isStreaming = node.hearsMaster && node.state.isReplicating
+        let isInState = replicationState.map(MemberState.init(name:)).map { $0 == .streaming ? isStreaming : $0 == node.state } ?? true
+        let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != .applyFailed && isInState && lag?.allows(node) ?? true
         return switch self {
         case .primary: node.takesWrites
         case .leader: node.isMaster

@@ -1,4 +1,5 @@
 package import EventLoop
+import MySQLProtocol
 
 /// A pool of connections to the node's database, shared by sessions that keep no state in them.
 ///

@@ -83,4 +83,7 @@ extension DatabaseError {
     ]
 
     package var isTableDamage: Bool { Self.tableDamage.contains(number) }
+
+    /// ER_DBACCESS_DENIED_ERROR, ER_TABLEACCESS_DENIED_ERROR or ER_COLUMNACCESS_DENIED_ERROR.
+    package var isAccessDenied: Bool { [1044, 1142, 1143].contains(number) }
 }

@@ -1,5 +1,6 @@
 import CMariaDB
 package import EventLoop
+package import MySQLProtocol
 
 /// The account a connection logs in with.
 package struct DatabaseAccount: Hashable, Sendable {
@@ -39,45 +40,6 @@ package struct DatabaseAccount: Hashable, Sendable {
 
     /// The account without its login options, which is the key for per-account connection counts.
     var owner: DatabaseAccount { options.isUsual ? self : with(LoginOptions()) }
-}
-
-/// The options that a client chooses at login for the lifetime of its connection.
-package struct LoginOptions: Hashable, Sendable {
-    /// Statements report the rows matched instead of the rows changed (CLIENT_FOUND_ROWS).
-    package var countsFoundRows = false
-    /// The client sends files for LOAD DATA LOCAL.
-    package var sendsFiles = false
-    /// Spaces are allowed between a function name and its parenthesis (CLIENT_IGNORE_SPACE).
-    package var ignoresSpace = false
-    /// The initial collation, which also implies the character set. Nil for utf8mb4's default collation.
-    package var collation: String?
-    /// The session's initial `sql_mode`, set only if the server's default has changed since.
-    package var sqlMode: String?
-
-    package init(countsFoundRows: Bool = false, sendsFiles: Bool = false, collation: String? = nil) {
-        (self.countsFoundRows, self.sendsFiles, self.collation) = (countsFoundRows, sendsFiles, collation)
-    }
-
-    /// - Parameter collationNumber: the ID from the client's handshake. An unknown ID is ignored, as the server would ignore it.
-    package init(countsFoundRows: Bool, sendsFiles: Bool, collationNumber: UInt8) {
-        let found = Int32(collationNumber) == Self.usualCollation ? nil : mariadb_get_charset_by_nr(UInt32(collationNumber))
-        self.init(countsFoundRows: countsFoundRows, sendsFiles: sendsFiles, collation: found.map { String(cString: $0.pointee.name) })
-    }
-
-    /// utf8mb4_general_ci, which libmariadb logs in with.
-    private static let usualCollation: Int32 = 45
-
-    package var isUsual: Bool { !countsFoundRows && !sendsFiles && collation == nil && sqlMode == nil && !ignoresSpace }
-
-    /// The character set of the collation, such as `latin1` for `latin1_swedish_ci`.
-    package var charset: String? { collation.map { String($0.prefix { $0 != "_" }) } }
-
-    var setup: [String] {
-        let names = collation.map { "SET NAMES \(charset ?? "") COLLATE \($0)" }
-        return [
-            names, sqlMode.map { "SET SESSION sql_mode='\($0)'" }, ignoresSpace ? "SET SESSION sql_mode=CONCAT(@@sql_mode,',IGNORE_SPACE')" : nil,
-        ].compactMap { $0 }
-    }
 }
 
 /// The address of a MariaDB server.
@@ -130,4 +92,15 @@ package struct DatabaseTarget: Sendable {
         self.multiStatements = multiStatements
         self.connectTimeoutMs = connectTimeoutMs
     }
+}
+
+extension LoginOptions {
+    /// - Parameter collationNumber: the ID from the client's handshake. An unknown ID is ignored, as the server would ignore it.
+    package init(countsFoundRows: Bool, sendsFiles: Bool, collationNumber: UInt8) {
+        let found = Int32(collationNumber) == Self.usualCollation ? nil : mariadb_get_charset_by_nr(UInt32(collationNumber))
+        self.init(countsFoundRows: countsFoundRows, sendsFiles: sendsFiles, collation: found.map { String(cString: $0.pointee.name) })
+    }
+
+    /// utf8mb4_general_ci, which libmariadb logs in with.
+    private static let usualCollation: Int32 = 45
 }

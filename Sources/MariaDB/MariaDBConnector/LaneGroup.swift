@@ -1,5 +1,6 @@
 import DequeModule
 import EventLoop
+import MySQLProtocol
 
 /// The lanes of one account and database.
 final class LaneGroup {

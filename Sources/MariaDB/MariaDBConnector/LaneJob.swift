@@ -1,3 +1,4 @@
+package import ClusterModel
 import EventLoop
 package import MySQLProtocol
 
@@ -6,9 +7,9 @@ package final class LaneJob: ResultSink {
     package struct Statement {
         let sql: [UInt8]
         let form: StatementForm
-        let sink: any ResultSink
+        let sink: any ResultSink<DatabaseError>
 
-        package init(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink) {
+        package init(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink<DatabaseError>) {
             (self.sql, self.form, self.sink) = (sql, form, sink)
         }
     }
@@ -40,19 +41,20 @@ package final class LaneJob: ResultSink {
     /// Resumes delivery after the sink paused it.
     package func resume() { connection?.resume() }
 
-    private var sink: any ResultSink { statements[answered].sink }
+    private var sink: any ResultSink<DatabaseError> { statements[answered].sink }
 
     package func columns(_ columns: [ColumnDefinition]) { sink.columns(columns) }
 
-    package func row(_ row: borrowing ResultRow) -> Bool { sink.row(row) }
+    package func row(_ row: borrowing ResultRow) { sink.row(row) }
+    package var isFull: Bool { answered < statements.count && sink.isFull }
 
     package var takesPieces: Bool { sink.takesPieces }
 
-    package func piece(_ piece: PayloadPiece) -> Bool { sink.piece(piece) }
+    package func piece(_ piece: PayloadPiece) { sink.piece(piece) }
 
-    package func ended(_ summary: ResultSummary) {
+    package func ended(_ summary: ResultEnd) {
         // The statement was not a plain read, so the connection can no longer serve as a lane.
-        if summary.changedSession || summary.gtid != nil { connection?.isTainted = true }
+        if summary.changedSession || summary.position != nil { connection?.isTainted = true }
         let sink = sink
         if !summary.more { over() }
         sink.ended(summary)
@@ -79,9 +81,8 @@ package final class LaneJob: ResultSink {
 final class DroppedReply: ResultSink {
     private let over: () -> Void
     init(over: @escaping () -> Void) { self.over = over }
-    func columns(_ columns: [ColumnDefinition]) {}
-    func row(_ row: borrowing ResultRow) -> Bool { true }
+
     var takesPieces: Bool { true }
-    func ended(_ summary: ResultSummary) { if !summary.more { over() } }
+    func ended(_ summary: ResultEnd) { if !summary.more { over() } }
     func failed(_ error: DatabaseError) { over() }
 }

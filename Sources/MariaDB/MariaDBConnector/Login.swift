@@ -1,4 +1,5 @@
 import CMariaDB
+import ClusterModel
 import EventLoop
 import Glibc
 import MySQLProtocol

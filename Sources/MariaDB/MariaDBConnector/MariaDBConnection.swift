@@ -1,6 +1,6 @@
 package import ClusterModel
 package import EventLoop
-import MySQLProtocol
+package import MySQLProtocol
 import SystemIO
 
 /// A connection to MariaDB on an event loop. After login, the node reads and writes the protocol's packets itself, without libmariadb.
@@ -9,7 +9,7 @@ import SystemIO
 package final class MariaDBConnection: ChannelHandler {
     /// A request in flight and the sink for its reply.
     private struct Request {
-        var sink: any ResultSink
+        var sink: any ResultSink<DatabaseError>
         /// The number of bytes written to the channel before this request.
         let offset: UInt64
         var kind = RequestKind.query
@@ -105,13 +105,22 @@ package final class MariaDBConnection: ChannelHandler {
     // MARK: Requests
 
     /// Sends one request. The sink receives the complete reply.
-    package func execute(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink) {
+    package func execute(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink<DatabaseError>) {
         switch form {
         case .text: sql.withUnsafeBytes { send(Command.query, $0, sink) }
         case .preparation: prepare(sql, sink)
         case .execution(let values): execute(sql, with: values, sink)
         case .fetch(let cursor): fetch(cursor, sink)
         case .fieldList: send(Command.fieldList, sql, .fieldList, sink)
+        }
+    }
+
+    /// Updates `variables` with the values of session variables whose changes the server may not report.
+    package func read(variables names: [String], done: @escaping () -> Void) {
+        let rows = names.map { "CONCAT(@@SESSION.\($0))" }.joined(separator: ", ")
+        query("SELECT \(rows) LIMIT 1") { [self] result in
+            for (name, value) in zip(names, (try? result.get())?.rows.first ?? []) { variables[name] = value }
+            done()
         }
     }
 
@@ -135,14 +144,14 @@ package final class MariaDBConnection: ChannelHandler {
         query(setup.last ?? "DO 0") { first.heard($0) }
     }
 
-    private func send(_ command: UInt8, _ payload: UnsafeRawBufferPointer, _ sink: any ResultSink) {
+    private func send(_ command: UInt8, _ payload: UnsafeRawBufferPointer, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
         requests.append(Request(sink: sink, offset: channel.writtenTotal))
         tell(command, payload)
     }
 
     /// Sends a request whose reply has the format given by `kind`, such as a prepared statement command.
-    func send(_ command: UInt8, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink) {
+    func send(_ command: UInt8, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
         requests.append(Request(sink: sink, offset: channel.writtenTotal, kind: kind))
         if inFlight == 1 { expect() }
@@ -180,9 +189,11 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     /// Returns the active sink and the other sinks queued behind it. The replies for those others go to a `replacement` instead.
-    func disown(_ replacement: () -> any ResultSink) -> (first: (any ResultSink)?, others: [any ResultSink]) {
+    func disown(_ replacement: () -> any ResultSink<DatabaseError>) -> (
+        first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
+    ) {
         let first = answered < requests.count ? requests[answered].sink : nil
-        var others: [any ResultSink] = []
+        var others: [any ResultSink<DatabaseError>] = []
         for index in requests.indices.dropFirst(answered) where requests[index].sink !== first {
             others.append(requests[index].sink)
             requests[index].sink = replacement()
@@ -220,7 +231,8 @@ package final class MariaDBConnection: ChannelHandler {
         guard answered < requests.count else { return lose(DatabaseError.closed) }
         let sink = requests[answered].sink
         if sink.takesPieces, reply.isInRows {
-            if !sink.piece(piece) { pause() }
+            sink.piece(piece)
+            if sink.isFull { pause() }
             return
         }
         bufferedPayload.append(contentsOf: piece.bytes)
@@ -247,7 +259,8 @@ package final class MariaDBConnection: ChannelHandler {
             (fileSequence, isReadingFile) = (2, true)
             sink.wantsFile(name)
         case .row:
-            if !sink.row(ResultRow(payload: payload)) { pause() }
+            sink.row(ResultRow(payload: payload))
+            if sink.isFull { pause() }
         case .ended(let end): ended(end, sink)
         case .failed(let error):
             let cause = causeOfFailure(DatabaseError(error))
@@ -258,13 +271,15 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    private func ended(_ end: StatementEnd, _ sink: any ResultSink) {
+    private func ended(_ end: StatementEnd, _ sink: any ResultSink<DatabaseError>) {
         status = end.status
         // Calling a routine of another database is reported as a change to the current schema, which hides any other change that it made.
         let isAmbiguous = end.session.schema.map { $0 == database ?? [] } ?? false
         if isAmbiguous { isTainted = true }
         if end.status.contains(.sessionChanged) { applySessionChange(end.session) }
-        if let gtid = end.session.gtid { lastGTID = gtid }
+        // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
+        let gtid = end.session.gtid == lastGTID ? nil : end.session.gtid
+        if let gtid { lastGTID = gtid }
         let more = end.status.contains(.moreResults)
         switch requests[answered].kind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
@@ -273,9 +288,9 @@ package final class MariaDBConnection: ChannelHandler {
         }
         if !more { finishRequest() }
         sink.ended(
-            ResultSummary(
-                affected: end.affected, insertID: end.insertID, warnings: UInt32(end.warnings), status: end.status, info: end.info,
-                gtid: end.session.gtid, changedSession: end.session.isAny && !isAmbiguous, session: end.session.told, more: more))
+            ResultEnd(
+                affected: end.affected, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
+                position: gtid.map { Position($0) }, session: end.session.told, changedSession: end.session.isAny && !isAmbiguous, more: more))
     }
 
     /// Advances to the next request after a reply is complete.
@@ -284,7 +299,7 @@ package final class MariaDBConnection: ChannelHandler {
         expect()
     }
 
-    private func prepared(_ statement: PreparedStatement, _ sink: any ResultSink) {
+    private func prepared(_ statement: PreparedStatement, _ sink: any ResultSink<DatabaseError>) {
         if case .preparation(let here) = requests[answered].kind {
             (here.id, here.columns) = (statement.id, statement.columns)
             keep(here)
@@ -293,7 +308,7 @@ package final class MariaDBConnection: ChannelHandler {
         var statement = statement
         statement.database = database
         sink.prepared(statement)
-        sink.ended(ResultSummary(warnings: UInt32(statement.warnings), status: status))
+        sink.ended(ResultEnd(warnings: UInt64(statement.warnings), status: status))
     }
 
     /// If PREPARE failed, the pipelined EXECUTE fails too. Returns the error of the PREPARE, which names the cause.
@@ -313,7 +328,7 @@ package final class MariaDBConnection: ChannelHandler {
         if let schema = change.schema { database = schema.isEmpty ? nil : schema }
     }
 
-    private func failed(_ error: DatabaseError, _ sink: any ResultSink) {
+    private func failed(_ error: DatabaseError, _ sink: any ResultSink<DatabaseError>) {
         // The server closes the connection after these errors and answers no further pipelined request.
         if error.lostConnection { lose(DatabaseError.lost) }
         sink.failed(error)

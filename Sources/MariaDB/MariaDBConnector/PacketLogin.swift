@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import Glibc
 import MySQLProtocol

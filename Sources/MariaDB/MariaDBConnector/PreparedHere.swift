@@ -1,3 +1,4 @@
+import ClusterModel
 import MySQLProtocol
 
 /// A statement that a connection has prepared or is preparing.
@@ -88,12 +89,12 @@ enum Command {
 
 /// Server-side prepared statements.
 extension MariaDBConnection {
-    func prepare(_ sql: [UInt8], _ sink: any ResultSink) {
+    func prepare(_ sql: [UInt8], _ sink: any ResultSink<DatabaseError>) {
         send(Command.prepare, sql, .preparation(PreparedOnServer(key(sql, in: database))), sink)
     }
 
     /// Executes the statement with `values`, preparing it first if this connection has not done so.
-    func execute(_ sql: [UInt8], with values: StatementValues, _ sink: any ResultSink) {
+    func execute(_ sql: [UInt8], with values: StatementValues, _ sink: any ResultSink<DatabaseError>) {
         let schema = values.database ?? database
         var key = key(sql, in: schema)
         key.cursor = values.cursor
@@ -111,7 +112,7 @@ extension MariaDBConnection {
     }
 
     /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared statement.
-    private func prepareFirst(_ key: PreparedHere.Key, _ sink: any ResultSink) -> PreparedOnServer {
+    private func prepareFirst(_ key: PreparedHere.Key, _ sink: any ResultSink<DatabaseError>) -> PreparedOnServer {
         let statement = PreparedOnServer(key)
         let here = database
         if let schema = key.database, schema != here { query(SQLText.use(schema)) { _ in } }
@@ -135,7 +136,7 @@ extension MariaDBConnection {
 
     // MARK: Cursors
 
-    func fetch(_ cursor: StatementCursor, _ sink: any ResultSink) {
+    func fetch(_ cursor: StatementCursor, _ sink: any ResultSink<DatabaseError>) {
         guard let statement = preparedHere.withCursors[cursor.statement] else { return sink.failed(.noCursor(cursor.statement)) }
         var payload: [UInt8] = []
         payload.append(littleEndian: statement.id)
@@ -153,8 +154,7 @@ extension MariaDBConnection {
 
 /// Discards the reply to a pipelined PREPARE. The following request reports any failure.
 private final class IgnoredReply: ResultSink {
-    func columns(_ columns: [ColumnDefinition]) {}
-    func row(_ row: borrowing ResultRow) -> Bool { true }
-    func ended(_ summary: ResultSummary) {}
+
+    func ended(_ summary: ResultEnd) {}
     func failed(_ error: DatabaseError) {}
 }

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import MySQLProtocol
 
@@ -45,16 +46,15 @@ final class CollectedRows: ResultSink {
         result = SmallResult(columns: columns.map { String(decoding: $0.name, as: UTF8.self) }, types: columns.map(\.type))
     }
 
-    func row(_ row: borrowing ResultRow) -> Bool {
+    func row(_ row: borrowing ResultRow) {
         bytes += row.payload.count + Self.rowOverheadBytes
-        guard bytes <= Self.bytesMax else { return true }
+        guard bytes <= Self.bytesMax else { return }
         var fields: [String?] = []
         row.forEachField { fields.append($0.map { String(decoding: $0, as: UTF8.self) }) }
         result.rows.append(fields)
-        return true
     }
 
-    func ended(_ summary: ResultSummary) {
+    func ended(_ summary: ResultEnd) {
         if !summary.more { done(bytes <= Self.bytesMax ? .success(result) : .failure(Self.tooLarge)) }
     }
 

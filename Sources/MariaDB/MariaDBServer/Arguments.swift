@@ -75,13 +75,11 @@ enum Arguments {
 
     /// The options that replication depends on.
     private static func replicated(_ options: PrivateServerOptions) -> [String] {
-        let durable = options.role == .master
+
         let recovery = options.rollsBack ? ["--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1"] : []
-        return recovery + [
+        return recovery + options.required.map { "--\($0.name.replacing("_", with: "-"))=\($0.value)" } + [
             "--server-id=\(options.serverID)", "--max-connections=\(options.connectionsMax)",
-            "--log-bin=binlog", "--binlog-format=ROW", "--binlog-row-image=FULL", "--binlog-checksum=CRC32", "--expire-logs-days=0",
-            "--gtid-strict-mode=1", "--gtid-domain-id=0", "--log-slave-updates=1", "--log-bin-trust-function-creators=1",
-            "--sync-binlog=\(durable ? 1 : 0)", "--innodb-flush-log-at-trx-commit=\(durable ? 1 : 2)", "--read-only=\(durable ? 0 : 1)",
+
             // The node's journal is the durable copy of the relay log.
             "--relay-log=relay", "--relay-log-recovery=1", "--relay-log-purge=1", "--sync-relay-log=0",
             "--skip-slave-start", "--slave-net-timeout=60", "--slave-max-allowed-packet=1G",

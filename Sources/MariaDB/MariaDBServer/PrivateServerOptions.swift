@@ -1,4 +1,4 @@
-package import ClusterModel
+import ClusterModel
 
 /// A mariadbd option that the operator adds, passed as `--name=value`.
 package struct ServerSetting: Sendable, Equatable {
@@ -54,9 +54,8 @@ package struct PrivateServerOptions: Sendable {
     package var directory: String
     /// Must be unique in the cluster and not 0.
     package var serverID: UInt32
-    /// A master accepts writes and syncs every commit. A slave starts read-only and leaves syncing to the operating system, because the
-    /// node's journal can replay anything lost in a power failure.
-    package var role: Role
+    /// The settings that replication depends on. They override the operator's.
+    package var required: [ServerSetting]
     /// Makes crash recovery roll back unacknowledged commits and truncate the binlog. The server refuses to start if that is impossible.
     package var rollsBack = false
     /// The path or name of mariadbd, or nil to search the standard directories.
@@ -74,9 +73,9 @@ package struct PrivateServerOptions: Sendable {
     /// The time between SIGTERM and SIGKILL.
     package var stopTimeoutMs: UInt64 = 30_000
 
-    package init(directory: String, serverID: UInt32, role: Role) {
+    package init(directory: String, serverID: UInt32, required: [ServerSetting]) {
         self.directory = directory
         self.serverID = serverID
-        self.role = role
+        self.required = required
     }
 }

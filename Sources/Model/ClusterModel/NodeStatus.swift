@@ -4,8 +4,7 @@ package struct NodeStatus: Hashable, Sendable {
     package var role: NodeKind
     /// Where its clients reach it.
     package var address: String
-    /// One word: `streaming`, `catching-up`, `away`, `serving`, …
-    package var state: String
+    package var state: MemberState
     package var received: Position
     package var applied: Position
     /// How far its applied state is behind the master's clock; nil when not known.
@@ -18,11 +17,13 @@ package struct NodeStatus: Hashable, Sendable {
 
     /// A sentence if the node is not in a working state, or far behind.
     package var problem: String? {
-        guard ["serving", "streaming", "catching-up", "voting"].contains(state) else { return "Node \(id) at \(address) is \(state)." }
+        guard state.isWorking else { return "Node \(id) at \(address) is \(state)." }
         return lagMs.flatMap { $0 > Self.lagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }
     }
 
-    package init(id: NodeID, role: NodeKind, address: String, state: String, received: Position, applied: Position, lagMs: Int?, lastSeenMs: Int?) {
+    package init(
+        id: NodeID, role: NodeKind, address: String, state: MemberState, received: Position, applied: Position, lagMs: Int?, lastSeenMs: Int?
+    ) {
         self.id = id
         self.role = role
         self.address = address

@@ -23,6 +23,10 @@ package struct VerifyScope: Equatable, Sendable {
         self.table = table
     }
 
+    /// The scope as GRANT names it.
+    package var grantTarget: String { database.map { "\(Quoting.name($0)).\(table.map { Quoting.name($0) } ?? "*")" } ?? "*.*" }
+    package var displayName: String { database == nil ? "every database" : grantTarget }
+
     private static func name(_ rest: inout Substring.UnicodeScalarView) -> String? {
         guard rest.first == "`" else {
             let name = rest.prefix { $0 != "." && $0 != "`" && !$0.properties.isWhitespace }

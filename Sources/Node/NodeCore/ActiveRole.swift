@@ -1,32 +1,34 @@
+package import AdminAPI
 package import ClusterModel
 package import EventLoop
-package import TextProtocol
 
-/// What a node does because of its role.
+/// The operations that a master, a slave and a witness have in common. `NodeRole` says which of them a node is.
 @LoopActor package protocol ActiveRole: AnyObject {
-    /// How clients' statements are treated.
+    /// The rules that apply to clients' statements.
     var role: Role { get }
-    /// The database answers: makes it fit for the role. `done` hears what is wrong, or nil when clients may be served.
+
+    /// Configures the database for the role. `done` receives an error message, or nil once clients may be served.
     func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void)
     func databaseIsDown()
-    /// The database will not come up by itself; true where the role does something about it.
+    /// Called when the database cannot start. Returns true if the role handles that.
     func databaseFailed(_ why: String) -> Bool
-    /// What clients are told who can't be served, where the role knows better than its node.
+    /// The error for clients that cannot be served, if the role knows a more specific one than the node.
     var notReady: ReplyError? { get }
-    /// A connection wants to become a link between nodes; `rest` is what came behind its first line.
+
+    /// Takes over a connection that began with `.link`. `rest` is the data after that line.
     func linkArrived(_ channel: Channel, rest: [UInt8])
-    /// Why a write would only wait now; nil when it need not.
+
+    /// The error for a write that could not reach a quorum now.
     var writeRefusal: ReplyError? { get }
-    /// Everybody this node knows of.
-    func nodes() -> [NodeStatus]
-    /// Up to where a linearizable read must see that comes now.
+    /// Finds the position that a linearizable read must see if it arrives now.
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void)
-    /// How old what is applied here may be, in milliseconds; nil: not known.
+    /// The greatest possible age of the locally applied data, or nil if it is unknown.
     var stalenessMs: Int? { get }
-    /// Takes a node out of the cluster. `done` hears once the next master knows it, too.
-    func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<[ReplyField], ReplyError>) -> Void)
-    func statusRows() -> [[String?]]
-    /// A sentence for a tired operator.
-    var health: String { get }
+
+    /// Returns all nodes that this one knows of.
+    func nodes() -> [NodeStatus]
+    var statusFields: [StatusField] { get }
+    var health: Health { get }
+
     func stop()
 }

@@ -1,7 +1,7 @@
 import ClusterModel
+import DataDirectory
 import Glibc
 package import NodeConfig
-import NodeStorage
 import SystemIO
 package import TLS
 

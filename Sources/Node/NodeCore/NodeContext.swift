@@ -1,12 +1,14 @@
 package import ClusterModel
 package import Consensus
+package import DataDirectory
 import Digests
 package import EventLoop
+package import LocalDatabase
 package import MariaDBConnector
 package import NodeConfig
 package import NodeLogging
-package import NodeStorage
 package import Replication
+package import ReplicationLog
 package import TLS
 package import Telemetry
 
@@ -20,14 +22,8 @@ package import Telemetry
     package let address: String
     package var membership: Membership
     package let encryption: Encryption
-    /// The node's own work on its database, some of it slow.
-    package let control: ControlConnection
-    /// How far the database is, which clients wait for: nothing slow goes over it.
-    package let positions: ControlConnection
-    package let probe: DatabaseProbe
-    package let applied: AppliedPosition
-    /// Nil on a witness, and before the node has a role.
-    package var database: NodeDatabase?
+    package let database: LocalDatabase
+    package let replicationLog: ReplicationLog
     package var isStopping = false
     /// The server settings that must be equal on all nodes. It is empty until the database has been up.
     package var layout: [String: String] = [:]
@@ -43,10 +39,8 @@ package import Telemetry
         self.directory = directory
         self.address = address
         membership = try Membership(path: directory.path + "/members", own: directory.identity(settings), isExpected: directory.state.isListed)
-        (control, positions) = (ControlConnection(loop), ControlConnection(loop))
-        probe = DatabaseProbe(
-            loop, paths: [directory.path, directory.path + "/mariadb"], silentAfterMs: settings.failover.silentDatabaseMs)
-        applied = AppliedPosition()
+        database = LocalDatabase(loop, settings, directory: directory.path)
+        replicationLog = ReplicationLog(loop, directory, database, settings.replication, log: log)
         encryption = Encryption(settings.cluster.secrets, isRequired: settings.tls.nodes == .require)
     }
 
@@ -56,7 +50,9 @@ package import Telemetry
     package var isWitness: Bool { settings.role == .witness }
 
     /// How the node itself reaches its database; nil while that is down.
-    package var administrator: DatabaseTarget? { database?.administrator }
+    package var administrator: DatabaseTarget? { database.administrator }
+    package var applied: AppliedPosition { database.applied }
+    package var probe: DatabaseProbe { database.probe }
 
     /// Who this node is, for a new link; its proof is not made yet.
     package func hello() throws -> Frame.Hello {
@@ -64,8 +60,6 @@ package import Telemetry
             cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: address,
             nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [], isWitness: isWitness)
     }
-
-    package var logOrigin: LogOrigin { LogOrigin(control, directory: directory.path, isPrivate: settings.database.mode == .private) }
 
     /// Whether nodes prove to each other who they are.
     package var hasSecret: Bool { !encryption.secrets.isEmpty }
@@ -92,7 +86,7 @@ package import Telemetry
     }
 
     /// Where others take over when this database dies, nothing in it is decided by starting it again.
-    package func neverRestartDatabase() { if electsByItself { database?.neverRestart() } }
+    package func neverRestartDatabase() { if electsByItself { database.server?.neverRestart() } }
 
     /// To another node goes nothing that others can read.
     package func secure(_ channel: Channel, to address: String) { encryption.secure(channel, to: address) }
@@ -109,6 +103,8 @@ package import Telemetry
     package func reload(_ new: NodeSettings) {
         let before = settings.cluster
         settings.reload(from: new)
+        replicationLog.settings = settings.replication
+        probe.silentAfterMs = new.failover.silentDatabaseMs
         guard settings.cluster != before else { return }
         encryption.use(settings.cluster.secrets, isRequired: settings.tls.nodes == .require)
         log.record("the cluster's secret was changed", ["former": settings.cluster.formerSecretFile == nil ? "refused" : "accepted, too"])

@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// The server's first packet.
 ///
 /// Source: https://mariadb.com/kb/en/connection/#initial-handshake-packet

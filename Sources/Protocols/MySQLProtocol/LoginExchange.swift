@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// The fields that a client reads from the server's initial handshake packet.
 package struct ServerGreeting: Sendable, Equatable {
     package var version: String

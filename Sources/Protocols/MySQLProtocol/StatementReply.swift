@@ -1,3 +1,5 @@
+package import ClusterModel
+
 /// One column of a result set, as MariaDB describes it.
 package struct ColumnDefinition: Sendable, Equatable {
     /// The raw column definition packet, including the column's origin and any extended metadata.
@@ -24,28 +26,6 @@ package struct StatementEnd: Sendable, Equatable {
     /// The human-readable summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
     package var info: [UInt8] = []
     package var session = SessionChange()
-}
-
-/// The session status flags that the server sends at the end of each result.
-@usableFromInline package struct ServerStatus: OptionSet, Sendable {
-    @usableFromInline package let rawValue: UInt16
-    @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
-
-    package static let inTransaction = ServerStatus(rawValue: 0x0001)
-    package static let autocommit = ServerStatus(rawValue: 0x0002)
-    /// Another result of the same request follows.
-    package static let moreResults = ServerStatus(rawValue: 0x0008)
-    /// A cursor is open, so rows must be fetched with COM_STMT_FETCH.
-    package static let cursorExists = ServerStatus(rawValue: 0x0040)
-    /// The cursor has no more rows.
-    package static let lastRowSent = ServerStatus(rawValue: 0x0080)
-    /// The session's `sql_mode` has NO_BACKSLASH_ESCAPES. Drivers escape values by this flag.
-    package static let noBackslashEscapes = ServerStatus(rawValue: 0x0200)
-    package static let inReadOnlyTransaction = ServerStatus(rawValue: 0x2000)
-    /// The session's `sql_mode` has ANSI_QUOTES.
-    package static let ansiQuotes = ServerStatus(rawValue: 0x8000)
-    /// The packet includes a `SessionChange`.
-    package static let sessionChanged = ServerStatus(rawValue: 0x4000)
 }
 
 /// A statement's parameters and result columns, as the server reports them when it prepares the statement.

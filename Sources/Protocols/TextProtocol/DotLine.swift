@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 
 /// What a line that begins with a dot says.
@@ -19,8 +20,8 @@ enum DotLine: Equatable {
         switch name {
         case ".ping": words.only(.ping)
         case ".role": words.only(.role)
-        case ".status": words.only(.status)
-        case ".nodes": words.only(.nodes)
+        case ".status": words.only(.admin(.status))
+        case ".nodes": words.only(.admin(.nodes))
         case ".reset": words.only(.reset)
         case ".help": words.only(.help)
         case ".quit": words.only(.quit)
@@ -28,19 +29,19 @@ enum DotLine: Equatable {
         case ".wait": wait(&words)
         case ".consistency": words.next().flatMap { ReadConsistency(rawValue: $0) }.flatMap { words.only(.consistency($0)) }
         case ".max-staleness": maxStaleness(&words)
-        case ".remove": words.next().flatMap { $0.isDecimal ? NodeID($0) : nil }.flatMap { words.only(.remove($0)) }
+        case ".remove": words.next().flatMap { $0.isDecimal ? NodeID($0) : nil }.flatMap { words.only(.admin(.remove($0))) }
         case ".promote": promote(&words)
-        case ".rebuild": words.only(.rebuild)
+        case ".rebuild": words.only(.admin(.rebuild))
         case ".switchover": switchover(&words)
-        case ".shutdown": words.only(.shutdown)
-        case ".restart": words.only(.restart)
-        case ".reload": words.only(.reload)
-        case ".pause": words.only(.pause(true))
-        case ".resume": words.only(.pause(false))
-        case ".digests": words.only(.digests)
-        case ".sessions": words.only(.sessions)
+        case ".shutdown": words.only(.admin(.shutdown))
+        case ".restart": words.only(.admin(.restart))
+        case ".reload": words.only(.admin(.reload))
+        case ".pause": words.only(.admin(.pause))
+        case ".resume": words.only(.admin(.resume))
+        case ".digests": words.only(.admin(.digests))
+        case ".sessions": words.only(.admin(.sessions))
         case ".kill": kill(&words)
-        case ".events": words.only(.events)
+        case ".events": words.only(.admin(.events))
         case ".whoami": words.only(.whoami)
         case ".id": words.next().flatMap { TransactionID($0) }.flatMap { words.only(.id($0)) }
         case ".outcome": words.next().flatMap { TransactionID($0) }.flatMap { words.only(.outcome($0)) }
@@ -63,8 +64,8 @@ enum DotLine: Equatable {
     }
 
     private static func promote(_ words: inout Words) -> DotLine? {
-        guard let word = words.next() else { return .command(.promote(force: false)) }
-        return word == "force" ? words.only(.promote(force: true)) : nil
+        guard let word = words.next() else { return .command(.admin(.promote(force: false))) }
+        return word == "force" ? words.only(.admin(.promote(force: true))) : nil
     }
 
     private static func kill(_ words: inout Words) -> DotLine? {
@@ -74,9 +75,9 @@ enum DotLine: Equatable {
     }
 
     private static func switchover(_ words: inout Words) -> DotLine? {
-        guard let word = words.next() else { return .command(.switchover(nil)) }
+        guard let word = words.next() else { return .command(.admin(.switchover(nil))) }
         guard word.isDecimal, let id = NodeID(word) else { return nil }
-        return words.only(.switchover(id))
+        return words.only(.admin(.switchover(id)))
     }
 
     private static func forwarded(_ words: inout Words) -> DotLine? {
@@ -103,7 +104,7 @@ enum DotLine: Equatable {
 
     private static func verify(_ words: inout Words) -> DotLine? {
         let text = words.restOfLine()
-        return text.isEmpty ? .command(.verify(.all)) : VerifyScope(text).map { .command(.verify($0)) }
+        return text.isEmpty ? .command(.admin(.verify(.all))) : VerifyScope(text).map { .command(.admin(.verify($0))) }
     }
 
     private static func body(_ words: inout Words) -> DotLine? {

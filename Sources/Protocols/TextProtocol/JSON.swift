@@ -22,10 +22,10 @@ enum JSON {
     }
 
     /// Appends `,"warnings":…,"gtid":…}`.
-    static func appendEnd(of fields: StatementFields, to out: inout [UInt8]) {
+    static func appendEnd(of fields: ResultEnd, to out: inout [UInt8]) {
         out.append(ascii: #","warnings":"#)
         out.append(decimal: fields.warnings)
-        if let gtid = fields.gtid {
+        if let gtid = fields.position {
             out.append(ascii: #","gtid":"#)
             append(string: gtid.description, to: &out)
         }

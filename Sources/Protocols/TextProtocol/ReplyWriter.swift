@@ -7,7 +7,7 @@ package struct ReplyWriter: Sendable {
     package init(format: ReplyFormat = .tsv) { self.format = format }
 
     /// Writes the `OK` reply to a statement that has no result set.
-    package func ok(_ fields: StatementFields, into out: inout [UInt8]) {
+    package func ok(_ fields: ResultEnd, into out: inout [UInt8]) {
         switch format {
         case .tsv:
             out.append(ascii: "OK affected=")
@@ -61,25 +61,4 @@ package struct ReplyWriter: Sendable {
         RowsWriter(format: format, columns: columns, into: &out)
     }
 
-    /// Writes a complete result set that the node generates itself. Nil represents NULL.
-    package func table(_ columns: [String], _ rows: [[String?]], gtid: Position? = nil, into out: inout [UInt8]) {
-        var writer = self.rows(columns.map { Column($0) }, into: &out)
-        for row in rows {
-            writer.beginRow(into: &out)
-            for value in row {
-                guard var value else {
-                    writer.field(nil, into: &out)
-                    continue
-                }
-                value.withUTF8 { writer.field(UnsafeRawBufferPointer($0), into: &out) }
-            }
-            writer.endRow(into: &out)
-        }
-        writer.end(warnings: 0, gtid: gtid, into: &out)
-    }
-
-    /// Writes the reply to `.help`.
-    package func help(into out: inout [UInt8]) {
-        table(["command", "what"], CommandHelp.all.map { [$0.usage, $0.what] }, into: &out)
-    }
 }

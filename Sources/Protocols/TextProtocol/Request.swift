@@ -1,67 +1,45 @@
+package import AdminAPI
 package import ClusterModel
 
-/// One request of a client, in the order the client sent them; each gets exactly one reply.
+/// One request of a client. Requests are answered in order, and each gets exactly one reply.
 package enum Request: Equatable, Sendable {
-    /// A statement: the bytes as they were sent, without the line end. A trailing `;` is still there.
+    /// A statement as it was sent, without the line end. A trailing `;` is kept.
     case sql([UInt8])
     case command(Command)
-    /// Not a request: answered with this error in its place; the connection goes on.
+    /// An invalid request. It gets this error, and the connection stays open.
     case malformed(code: ProtocolErrorCode, message: String)
-    /// Where the next request begins can't be told: answered with this error, then the connection is closed.
+    /// An error after which the start of the next request is unknown, so the connection is closed.
     case fatal(code: ProtocolErrorCode, message: String)
 }
 
 /// A request that begins with a dot.
 package enum Command: Equatable, Sendable {
+    /// A command about the node or the cluster. All other commands concern the session.
+    case admin(AdminCommand)
     case ping
     case role
-    case status
-    case nodes
     case format(ReplyFormat)
-    /// Until the node has applied the position; the node's own limit holds where `milliseconds` is nil.
+    /// Waits until the node has applied the position. Without `milliseconds`, the node's default timeout applies.
     case wait(Position, milliseconds: UInt64?)
     case reset
-    /// Compares the nodes' data with the master's.
-    case verify(VerifyScope)
     case auth(user: [UInt8], password: [UInt8])
     case consistency(ReadConsistency)
-    /// Reads must not be older; nil: as old as may be.
+    /// Limits the age of the data that reads see. Nil removes the limit.
     case maxStaleness(milliseconds: UInt64?)
-    case remove(NodeID)
-    case rebuild
-    /// Makes this node master; `force`: though acknowledged writes may be lost by it.
-    case promote(force: Bool)
-    /// Makes another node master; nil: the one that has most.
-    case switchover(NodeID?)
-    /// Stops this node.
-    case shutdown
-    /// Stops this node, and starts it again.
-    case restart
-    /// Reads the configuration again.
-    case reload
-    /// Automatic failover rests, or goes on.
-    case pause(Bool)
-    /// What statements took, on all nodes.
-    case digests
-    /// Who is connected, on all nodes.
-    case sessions
-    /// Ends a session on any node, or what it runs.
+    /// Kills a session on any node, or only its statement.
     case kill(UInt32, isQuery: Bool)
-    /// What is on record.
-    case events
-    /// Who this client is to the node.
     case whoami
     /// Names the transaction that the next statement belongs to.
     case id(TransactionID)
-    /// What became of the transaction of that id.
+    /// Asks whether the transaction with that ID has committed.
     case outcome(TransactionID)
     case help
     case quit
-    /// From another node: what follows this line is the link between nodes, no longer text. Not listed by `.help`.
+    /// Switches a node's connection to the replication link. `.help` lists none of the last three commands.
     case link(version: Int)
-    /// From another node: what follows this line are requests between peers, no longer text. Not listed by `.help`.
+    /// Switches a node's connection to the peer protocol.
     case peer(version: Int)
-    /// From a slave that passes a client's statements on: behind the answer to this, replies are no longer text. Not listed by `.help`.
+    /// Begins a session that a slave forwards. Later replies are binary.
     case forwarded(by: NodeID, version: Int)
 }
 

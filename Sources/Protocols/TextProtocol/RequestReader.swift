@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// Incrementally parses a client's bytes into requests. The input may be split at any byte.
 ///
 /// Runs in linear time and holds no buffer between requests. Buffers at most `lineBytesMax` bytes of a request, plus the bytes of the last `append`.

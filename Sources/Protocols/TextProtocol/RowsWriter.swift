@@ -82,7 +82,7 @@ package struct RowsWriter: Sendable {
     }
 
     package func end(warnings: UInt64, gtid: Position?, more: Bool = false, into out: inout [UInt8]) {
-        let fields = StatementFields(warnings: warnings, gtid: gtid, more: more)
+        let fields = ResultEnd(warnings: warnings, position: gtid, more: more)
         switch format {
         case .tsv:
             out.append(ascii: "\\. rows=")

@@ -1,8 +1,11 @@
+import Authentication
+import ClusterModel
 import Digests
 import EventLoop
 import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
+import NodeCore
 import SessionRuntime
 import TLS
 import TextProtocol
@@ -18,7 +21,7 @@ extension MySQLFrontEnd {
             guard let (result, sequence) = try packets.next({ payload, sequence in (Result { try HandshakeResponse(payload: payload) }, sequence) })
             else { return }
             let response = try result.get()
-            if response.asksForTLS, channel.transport == nil, let transport = service.common.encryption.offer() {
+            if response.asksForTLS, channel.transport == nil, let transport = service.environment.common.encryption.offer() {
                 return channel.awaitSecurity(by: transport, packets.takeRest())
             }
             guard !response.asksForTLS else { throw ShortPayload() }
@@ -27,7 +30,8 @@ extension MySQLFrontEnd {
             refuse(
                 ReplyError(
                     number: 1043, state: "08S01",
-                    message: Array("Bad handshake: this port speaks MariaDB's own protocol; lines of text go to \(service.node.address)".utf8)),
+                    message: Array(
+                        "Bad handshake: this port speaks MariaDB's own protocol; lines of text go to \(service.environment.node.address)".utf8)),
                 sequence: 2)
         }
     }
@@ -53,9 +57,9 @@ extension MySQLFrontEnd {
         message: Array(#"Access denied: this node takes clients by TLS alone (tls.clients is "require"); connect with it"#.utf8))
 
     private func logIn(_ response: HandshakeResponse, _ sequence: UInt8) {
-        guard service.common.encryption.lets(channel) else { return refuse(Self.plain, sequence: sequence &+ 1) }
+        guard service.environment.common.encryption.lets(channel) else { return refuse(Self.plain, sequence: sequence &+ 1) }
         replies.capabilities = response.capabilities.intersection(Offer.capabilities)
-        guard service.settings.authentication == .accounts else {
+        guard service.environment.settings.authentication == .accounts else {
             guard response.auth.isEmpty else { return refuse(Self.noPassword, sequence: sequence &+ 1) }
             state = .serving
             return begin(response.capabilities, collation: response.collation, database: response.database, sequence: sequence &+ 1)
@@ -100,12 +104,12 @@ extension MySQLFrontEnd {
 
     /// Brings the session to where the client wants it; what comes of that answers the login.
     func begin(_ capabilities: Capabilities, collation: UInt8, database: [UInt8]?, sequence: UInt8) {
-        session.takesSeveral = capabilities.contains(.multiStatements)
+        session.allowMultipleStatements(capabilities.contains(.multiStatements))
         replies.tracking = SessionTracking()
         var ready = ReplyShape(kind: .done, sequence: sequence)
         ready.endsWithFailure = true
         ready.info = certificateProof()
-        ahead.append((.begin(Self.options(capabilities, collation), isExact: true), database == nil ? ready : .nothing))
+        ahead.append((.begin(Self.options(capabilities, collation), isDriver: true), database == nil ? ready : .nothing))
         if let database { ahead.append((.sql(SQLText.use(database)), ready)) }
     }
 
@@ -126,7 +130,7 @@ extension MySQLFrontEnd {
         guard failedChanges < Self.failedChangesMax else { return refuse(1047, "08S01", "Unknown command") }
         closeStatements()
         let collation = change.collation ?? 45
-        guard service.settings.authentication == .accounts else {
+        guard service.environment.settings.authentication == .accounts else {
             guard change.auth.isEmpty else { return ask(.fatal(Self.noPassword)) }
             ask(.command(.reset), .nothing)
             return begin(replies.capabilities, collation: collation, database: change.database, sequence: 1)
@@ -145,7 +149,7 @@ extension MySQLFrontEnd {
             [self] error, sequence in
             if let error {
                 failedChanges += 1
-                guard session.isLoggedIn else { return refuse(error, sequence: sequence) }
+                guard session.identity.isLoggedIn else { return refuse(error, sequence: sequence) }
                 replies.send(MySQLError(error).packet.payload, sequence: sequence)
             } else {
                 begin(capabilities, collation: collation, database: change.database, sequence: sequence)

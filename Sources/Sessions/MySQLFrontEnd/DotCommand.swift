@@ -1,3 +1,4 @@
+import ClusterModel
 import SessionRuntime
 import TextProtocol
 
@@ -24,9 +25,7 @@ enum DotCommand {
     private static func isForLines(_ command: Command) -> Bool {
         switch command {
         case .auth, .format, .link, .peer, .forwarded: true
-        case .ping, .role, .status, .nodes, .wait, .reset, .verify, .consistency, .maxStaleness, .remove, .rebuild, .promote, .switchover, .shutdown,
-            .restart, .reload, .pause, .digests, .sessions, .kill, .events, .whoami, .id, .outcome, .help, .quit:
-            false
+        case .admin, .ping, .role, .wait, .reset, .consistency, .maxStaleness, .kill, .whoami, .id, .outcome, .help, .quit: false
         }
     }
 }

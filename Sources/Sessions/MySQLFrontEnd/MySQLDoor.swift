@@ -1,10 +1,13 @@
+import Authentication
+import ClusterModel
 import Digests
 import EventLoop
 import MySQLProtocol
+import NodeCore
 import NodeLogging
+import SessionMachine
 package import SessionRuntime
 import SystemIO
-import TextProtocol
 
 /// How clients that speak MariaDB's own protocol come in.
 package struct MySQLDoor {
@@ -13,14 +16,14 @@ package struct MySQLDoor {
     package init(_ service: ClientService) { self.service = service }
 
     package func accepted(_ descriptor: Int32) {
-        let channel = Channel(service.loop, descriptor)
-        if service.isStopping { return turnAway(channel, ReplyError(.shuttingDown, "this node is stopping; connect to another one")) }
+        let channel = Channel(service.environment.loop, descriptor)
+        if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
         let isReserved = DescriptorReserve.has(descriptor)
-        guard service.hasPlace, !isReserved else {
-            service.giveUpStranger()
+        guard service.hasFreeSlot, !isReserved else {
+            service.evictAnonymousClient()
             let want: Shortages.Kind = isReserved ? .descriptors : .places
-            service.ranOut(of: want)
-            return turnAway(channel, service.noPlace(for: want))
+            service.environment.ranOut(of: want)
+            return turnAway(channel, service.admissionError(want))
         }
         do {
             let client = try MySQLFrontEnd(service, channel)
@@ -29,7 +32,7 @@ package struct MySQLDoor {
             client.greet()
         } catch {
             channel.close()
-            service.log.warning("a client could not be served", ["error": "\(error)"])
+            service.environment.log.warning("a client could not be served", ["error": "\(error)"])
         }
     }
 

@@ -1,5 +1,5 @@
+import ClusterModel
 import MySQLProtocol
-import TextProtocol
 
 /// An error as drivers are told it: by a number of MariaDB's that has them, and the pools and frameworks above them, do the right thing.
 struct MySQLError {

@@ -1,3 +1,5 @@
+import Authentication
+import ClusterModel
 import Digests
 import EventLoop
 import MariaDBConnector
@@ -44,20 +46,20 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         self.service = service
         self.channel = channel
         replies = MySQLReplies(channel)
-        packets = PacketReader(payloadBytesMax: service.packetBytesMax)
+        packets = PacketReader(payloadBytesMax: service.environment.packetBytesMax)
         salts = [try Digests.random(Greeting.saltBytes).map { $0 % 126 + 1 }]
-        channel.highWater = service.settings.limits.outputBufferBytes
-        channel.budget = service.common.output
+        channel.highWater = service.environment.settings.limits.outputBufferBytes
+        channel.budget = service.environment.common.output
         replies.sessionStatus = { [weak self] in self?.session.status(reported: $0) ?? [] }
     }
 
     func greet() {
         let greeting = Greeting(
-            serverVersion: service.serverVersion, connectionID: service.connectionID(of: session), salt: salts[0],
-            capabilities: service.common.encryption.servesClients ? Offer.capabilities.union(.tls) : Offer.capabilities,
-            collation: service.greeting.collation, status: service.greeting.status)
+            serverVersion: service.environment.serverVersion, connectionID: session.connectionID, salt: salts[0],
+            capabilities: service.environment.common.encryption.servesClients ? Offer.capabilities.union(.tls) : Offer.capabilities,
+            collation: service.environment.greeting.collation, status: service.environment.greeting.status)
         replies.send(greeting.payload, sequence: 0)
-        service.loop.after(milliseconds: ClientService.loginMs) { [weak self] in
+        service.environment.loop.after(milliseconds: Authenticator.loginMs) { [weak self] in
             // However much it has said by then.
             if let self, case .greeted = self.state { self.channel.close() }
         }
@@ -70,10 +72,10 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         // It says that it has something, or good-bye: then its connection ends, too.
         if case .feeding = state { return }
         let isInStep = replies.isInStep
-        packets.payloadBytesMax = service.packetBytesMax
+        packets.payloadBytesMax = service.environment.packetBytesMax
         if let compression = replies.compression {
-            guard compression.take(bytes, bytesMax: service.requestRoomBytes, { packets.append($0) }) else {
-                service.log.warning("a client was disconnected whose compressed requests are damaged, or beyond limits.allRequestBytes")
+            guard compression.take(bytes, bytesMax: service.environment.requestRoomBytes, { packets.append($0) }) else {
+                service.environment.log.warning("a client was disconnected whose compressed requests are damaged, or beyond limits.allRequestBytes")
                 return channel.close()
             }
         } else {
@@ -105,7 +107,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         do throws(PacketError) {
             while replies.awaitsFile, let (part, sequence) = try packets.next({ ([UInt8]($0), $1) }) {
                 replies.fileCame(isLast: part.isEmpty, sequence: sequence)
-                session.take(file: part)
+                session.received(file: part)
             }
         } catch {
             channel.close()
@@ -158,7 +160,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .listProcesses: ask("SHOW PROCESSLIST")
         case .kill(let id): ask("KILL \(id)")
         case .setMultiStatements(let isOn):
-            session.takesSeveral = isOn
+            session.allowMultipleStatements(isOn)
             ask(.command(.ping), ReplyShape(kind: .end))
         case .resetConnection: reset(then: ReplyShape.done, database: session.database)
         case .changeUser(let change): changeUser(change)
@@ -166,7 +168,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.values(payload)) }
         case .executeBulk(let id, let payload): execute(id, "EXECUTE") { .execution($0.bulkValues(payload)) }
         case .sendLongData(let id, let parameter, let bytes):
-            guard let statement = statements[id], statement.longBytes <= service.packetBytesMax else { return }
+            guard let statement = statements[id], statement.longBytes <= service.environment.packetBytesMax else { return }
             longBytes += bytes.count
             statement.add(bytes, to: parameter)
         case .closeStatement(let id):
@@ -238,7 +240,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private func execute(_ id: UInt32, _ verb: String, _ form: (ClientStatement) -> StatementForm) {
         guard let statement = statements[id] else { return refuseUnknown(id, verb) }
         longBytes -= statement.longBytes
-        guard statement.longBytes <= service.packetBytesMax else {
+        guard statement.longBytes <= service.environment.packetBytesMax else {
             statement.dropLong()
             return refuse(
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"

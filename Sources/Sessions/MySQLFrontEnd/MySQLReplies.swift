@@ -1,9 +1,9 @@
+import ClusterModel
 import DequeModule
 import EventLoop
 import MariaDBConnector
 import MySQLProtocol
 import SessionRuntime
-import TextProtocol
 
 /// Writes replies as MariaDB's packets. What the database gave goes through as it is; around it stands what this client can read.
 final class MySQLReplies: ReplySink {

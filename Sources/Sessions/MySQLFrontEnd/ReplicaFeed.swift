@@ -17,7 +17,7 @@ final class ReplicaFeed: BinlogRelayOwner {
         relay = BinlogRelay(channel.loop, target, variables, registration: registration, dump: dump, for: self)
     }
 
-    func mayBegin(_ transaction: GTID) -> Bool { session.mayShow(transaction) { [weak self] in self?.relay?.resume() } }
+    func mayBegin(_ transaction: GTID) -> Bool { session.maySend(transaction) { [weak self] in self?.relay?.resume() } }
 
     func relayed(_ piece: PayloadPiece) -> Bool {
         channel.write { out in

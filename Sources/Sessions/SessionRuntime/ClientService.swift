@@ -1,238 +1,180 @@
-import ClusterModel
+import Authentication
+package import ClusterModel
 package import EventLoop
-package import MariaDBConnector
-package import MySQLProtocol
-package import NodeConfig
-import NodeCore
-package import NodeLogging
-import StatementGate
-import TextProtocol
+import MariaDBConnector
+import NodeConfig
+import NodeLogging
+import PeerProtocol
+import TLS
 
-/// Serves clients on one loop: their sessions, and the database connections that these share.
+/// The sessions of one loop: admits them, sweeps out those that hold a slot for nothing, and drains them at shutdown.
 package final class ClientService {
     private static let tickMs = 1000
+    /// One address may hold this fraction of the slots without logging in.
+    private static let anonymousHostShare = 4
+    /// A client that reads nothing of its replies for this long is disconnected, as with MariaDB's `net_write_timeout`.
+    private static let unreadMs = 60_000
 
-    package let loop: EventLoop
-    package let log: NodeLog
-    package let common: ClientsInCommon
-    private let host: any ClientHost
-    /// Replaced as a whole, between two turns of the loop.
-    package private(set) var node: NodeFacts
-    private(set) var database: ClientDatabase?
-    /// The one that clients share, as it was told last.
-    private(set) var clientAccount: DatabaseAccount?
-    private(set) var defaults = SessionDefaults()
-    /// Each statement is read by it.
-    private(set) var lexicalMode = LexicalMode.standard
-    let pool: ConnectionPool
-    let lanes: StatementLanes
-    var kinds = StatementKinds()
-    var texts = ClassifiedTexts()
-    var knownAccounts = KnownAccounts()
-    var recentLogins = RecentLogins()
-    let relayedLogins: RelayedLogins
-    /// What sessions look up beside their statements, as the node's administrator.
-    let lookups: ControlConnection
-    let leftCommits: OrphanedCommits
+    package let environment: SessionEnvironment
     package private(set) var sessions: [UInt64: ClientSession] = [:]
-    /// Connections that have shown nothing yet, and have no client's place.
-    package let newcomers: Doorstep
-    /// Connections of HTTP, which have none either.
-    package let visitors: Doorstep
-    let meter: LoopMeter
-    var isSparing = false
+    /// The connections that found no free slot, until their first line shows whether they are nodes.
+    package let unidentified: Doorstep
+    /// HTTP connections take no client slot.
+    package let httpConnections: Doorstep
+    private var isReclaiming = false
     private var whenDrained: (() -> Void)?
 
-    package init(
-        _ loop: EventLoop, _ common: ClientsInCommon, for host: any ClientHost, _ node: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()
-    ) {
-        self.meter = meter
-        (self.loop, self.common, self.host, self.node, self.log) = (loop, common, host, node, log)
-        let settings = node.settings
-        pool = ConnectionPool(
-            loop, limits: PoolLimits(connectionsMax: settings.pool.connectionsMax, idleMs: settings.pool.idleMs), budget: common.pool,
-            rights: common.rights)
-        let lanes = StatementLanes(loop, pool)
-        self.lanes = lanes
-        pool.retired = { [weak lanes] in lanes?.retire() }
-        lookups = ControlConnection(loop)
-        newcomers = Doorstep(loop, milliseconds: Doorstep.proofMs)
-        visitors = Doorstep(loop, milliseconds: Self.loginMs)
-        relayedLogins = RelayedLogins(loop)
-        leftCommits = OrphanedCommits(pool)
-        pool.lacking = { [weak self] in self?.spareConnectionLater() }
+    init(_ environment: SessionEnvironment) {
+        self.environment = environment
+        unidentified = Doorstep(environment.loop, milliseconds: Doorstep.proofMs)
+        httpConnections = Doorstep(environment.loop, milliseconds: Authenticator.loginMs)
+        environment.pool.lacking = { [weak self] in self?.reclaimConnectionLater() }
         tickLater()
     }
 
-    // MARK: The node
+    private var slots: ClientSlots { environment.common.slots }
+    private var limits: LimitSettings { environment.settings.limits }
 
-    /// Takes over what the node is now.
-    package func take(_ new: NodeFacts) {
-        if new.settings != node.settings {
-            pool.limits = PoolLimits(connectionsMax: new.settings.pool.connectionsMax, idleMs: new.settings.pool.idleMs)
-        }
-        node = new
+    // MARK: Admission
+
+    package var hasFreeSlot: Bool { slots.count < limits.connectionsMax }
+
+    /// The error for a client that is turned away.
+    package func admissionError(_ shortage: Shortages.Kind) -> ReplyError {
+        let message =
+            shortage == .descriptors
+            ? "this node has no descriptor left for clients; try again later, or raise its open-files limit"
+            : "this node serves \(slots.count) clients already (limits.connectionsMax); try again later"
+        return ReplyError(.tooManyConnections, message)
     }
 
-    /// Asks the node, which is on a loop of its own; `done` hears here.
-    func ask<Value: Sendable>(
-        _ question: @escaping @LoopActor @Sendable (any ClientHost, @escaping @LoopActor @Sendable (Value) -> Void) -> Void,
-        done: @escaping (Value) -> Void
-    ) {
-        let answer = loop.await(done)
-        LoopActor.post { [host] in
-            question(host) {
-                // Whoever has the answer goes by what the node was by then.
-                host.tellClients()
-                answer.give($0)
-            }
-        }
-    }
-
-    /// Tells the node something that it has no answer to.
-    func tell(_ word: @escaping @LoopActor @Sendable (any ClientHost) -> Void) { LoopActor.post { [host] in word(host) } }
-
-    // MARK: The database
-
-    /// Clients' connections are opened like that from now on; those that sessions keep stay as they are.
-    package func use(_ new: ClientDatabase) {
-        database = new
-        if !defaults.isKnown {
-            // Drivers that logged in before the database was up were given status flags that have turned out wrong.
-            if new.defaults.status != defaults.status {
-                for session in Array(sessions.values) where session.local.keepsConnection { session.client?.close() }
-            }
-        } else if new.defaults.sqlMode != defaults.sqlMode {
-            for session in sessions.values { session.local.keep(sqlMode: defaults.sqlMode) }
-        }
-        clientAccount = new.target?.account ?? clientAccount
-        defaults = new.defaults
-        lexicalMode = defaults.lexicalMode
-        use(new.target, new.administrator)
-    }
-
-    /// Clients' statements can't run for now.
-    package func close() { use(nil, nil) }
-
-    private func use(_ target: DatabaseTarget?, _ administrator: DatabaseAccount?) {
-        lanes.retire()
-        pool.use(target, administrator: administrator)
-    }
-
-    /// The node's own connections; nil: the database is down.
-    package func look(by administrator: DatabaseTarget?) { lookups.use(administrator) }
-
-    // MARK: Sessions
-
-    /// A session without a place among the clients'.
+    /// Creates a session that has no slot until `serve` is called.
     package func newSession(_ client: any FrontEnd, _ replies: any ReplySink) -> ClientSession {
-        ClientSession(self, number: common.nextSession(), client, replies)
+        ClientSession(environment, client, replies) { [self] in ended(session: $0) }
     }
 
     package func serve(_ session: ClientSession) {
-        let number = session.number
-        sessions[number] = session
-        common.enter(session.isAllowed ? nil : stranger(session), ofHost: max(1, settings.limits.connectionsMax / Self.hostsShare))
+        sessions[session.identity.number] = session
+        slots.enter(session.identity.isAllowed ? nil : anonymous(session), anonymousPerHostMax: max(1, anonymousPerHostMax))
     }
 
-    /// The master is another one from now on.
-    package func masterChanged() {
-        // Those that other nodes forward are told at their next statement, which may be on its way: so it can be forwarded elsewhere.
-        for session in Array(sessions.values) { session.masterChanged() }
+    /// Disconnects the client that has been anonymous for longest, on whichever loop it is.
+    package func evictAnonymousClient() { slots.takeOldestAnonymous()?.evictForNewClient.call() }
+
+    private var anonymousPerHostMax: Int { limits.connectionsMax / Self.anonymousHostShare }
+
+    private func anonymous(_ session: ClientSession) -> ClientSlots.Anonymous {
+        let (number, loop) = (session.identity.number, environment.loop)
+        return ClientSlots.Anonymous(
+            session: number, host: session.identity.host, evictForNewClient: loop.callback { [weak self] in self?.evictForNewClient(number) },
+            evictForHostLimit: loop.callback { [weak self] in self?.evictForHostLimit(number) })
     }
 
-    /// What was forwarded to the master is over.
-    package func dropForwarded() { for session in Array(sessions.values) { session.forwarded?.drop() } }
-
-    func ended(_ session: ClientSession) {
-        guard sessions.removeValue(forKey: session.number) != nil else { return }
-        common.leave(session.number)
-        if sessions.isEmpty { drained() }
+    private func evictForNewClient(_ number: UInt64) {
+        guard let session = sessions[number], !session.identity.isAllowed, session.isIdle || session.identity.isLoggingIn else {
+            return evictAnonymousClient()
+        }
+        session.disconnect(with: admissionError(.places))
     }
 
-    /// It turned out to be another node: what it did as a client is over.
-    package func forget(_ session: ClientSession) {
-        session.leave()
-        ended(session)
+    private func evictForHostLimit(_ number: UInt64) {
+        guard let session = sessions[number], !session.identity.isAllowed else { return }
+        // A client that waits for the database gives way only when all slots are taken.
+        guard !session.identity.isLoggingIn else { return slots.keep(anonymous(session)) }
+        let message = "more than \(anonymousPerHostMax) connections of your address have not logged in; log in at once, or connect later"
+        session.disconnect(with: ReplyError(.tooManyConnections, message))
     }
 
-    // MARK: Time and end
+    private func ended(session number: UInt64) {
+        guard sessions.removeValue(forKey: number) != nil else { return }
+        slots.leave(number)
+        if sessions.isEmpty { whenDrained.take()?() }
+    }
+
+    // MARK: Events from the node
+
+    func use(_ database: ClientDatabase) {
+        let (old, new) = (environment.defaults, database.defaults)
+        if !old.isKnown {
+            // Drivers that logged in before the database was up were given status flags that have turned out wrong.
+            if new.status != old.status { for session in Array(sessions.values) where session.isDriver { session.close() } }
+        } else if new.sqlMode != old.sqlMode {
+            for session in sessions.values { session.keep(sqlMode: old.sqlMode) }
+        }
+        environment.use(database)
+    }
+
+    /// A session that another node forwards learns of the change with its next statement, which can then go elsewhere.
+    package func masterChanged() { for session in Array(sessions.values) { session.masterChanged() } }
+
+    package func closeMasterConnections() { for session in Array(sessions.values) { session.closeMasterConnection() } }
+
+    /// Closes the sessions of a slave that may be frozen or gone, so that their locks are released.
+    package func slaveFellSilent(_ id: NodeID) { for session in Array(sessions.values) where session.forwardingSlave == id { session.close() } }
+
+    /// Returns the database connection IDs of the sessions that are writing or have an open transaction.
+    func activeConnections(endingReadersAfterMs idleMs: Int) -> [UInt] {
+        sessions.values.compactMap { $0.activeConnection(endingReaderAfterMs: idleMs) }
+    }
+
+    func perform(_ kill: SessionKill) -> SessionKill.Outcome {
+        guard let session = sessions.values.first(where: { $0.connectionID == kill.number }) else { return .unknown }
+        if let user = kill.user, session.identity.account?.user.utf8.elementsEqual(user.utf8) != true { return .foreign }
+        if kill.isQuery { session.interrupt() } else { session.close() }
+        return .done
+    }
+
+    // MARK: Timers
 
     private func tickLater() {
         let beganNs = EventLoop.now()
-        // Held by it: a loop's service lives as long as the process.
-        loop.after(milliseconds: Self.tickMs) { [self] in
-            meter.add(delayUs: max(0, Int(EventLoop.now() - beganNs) / 1000 - Self.tickMs * 1000))
-            sweep()
-            lanes.trim()
+        environment.loop.after(milliseconds: Self.tickMs) { [self] in
+            environment.meter.add(delayUs: max(0, Int(EventLoop.now() - beganNs) / 1000 - Self.tickMs * 1000))
+            for session in Array(sessions.values) { sweep(session) }
+            if environment.common.output.isSpent { environment.ranOut(of: .replyMemory) }
+            environment.lanes.trim()
             tickLater()
         }
     }
 
-    /// Lets running requests finish, within the limit; `done` is called once all clients are gone.
-    package func drain(_ done: @escaping () -> Void) {
-        whenDrained = done
-        for session in Array(sessions.values) { session.drain() }
-        if sessions.isEmpty { return drained() }
-        loop.after(milliseconds: settings.shutdown.drainMs) { [self] in
-            guard !sessions.isEmpty else { return }
-            log.warning("requests still running are given up", ["clients": "\(sessions.count)"])
-            for session in Array(sessions.values) { session.client?.close() }
+    private func sweep(_ session: ClientSession) {
+        let (identity, nowMs, idleMs) = (session.identity, EventLoop.nowMs(), limits.idleMs)
+        // A login that waits for the database has its own time limit.
+        if identity.isOverdue, !identity.isLoggingIn { session.disconnect(with: .loginTimedOut) }
+        if let sinceMs = session.client?.stuckSinceMs, nowMs - sinceMs > Self.unreadMs {
+            environment.log.warning("a client was disconnected that did not read its reply", ["ms": "\(Self.unreadMs)"])
+            session.close()
+        }
+        if environment.common.encryption.hasRevoked(session.client?.transport) {
+            environment.log.record("a client was disconnected whose certificate counts no more", ["who": identity.auditName])
+            session.close()
+        }
+        if idleMs > 0, identity.isConnected, session.isIdle, !session.readsBinlog, nowMs - session.lastActiveMs > idleMs {
+            session.disconnect(with: ReplyError(.idleTimeout, "no request came for \(idleMs) ms (limits.idleMs); connect again"))
         }
     }
 
-    private func drained() {
-        let done = whenDrained
-        whenDrained = nil
-        done?()
+    /// Takes a connection from the longest-idle session that keeps one only for its settings or diagnostics.
+    private func reclaimConnectionLater() {
+        guard !isReclaiming else { return }
+        isReclaiming = true
+        // The pool calls this in the middle of its own work.
+        environment.loop.after(milliseconds: 0) { [self] in
+            isReclaiming = false
+            guard environment.pool.isLacking else { return }
+            sessions.values.filter(\.canGiveUpConnection).min { $0.lastActiveMs < $1.lastActiveMs }?.giveUpConnection()
+        }
     }
 
-    package func end() {
-        lanes.retire()
-        pool.close()
-        lookups.use(nil)
+    /// Lets running requests finish within `shutdown.drainMs`, and calls `done` once all clients are gone.
+    func drain(_ done: @escaping () -> Void) {
+        whenDrained = done
+        for session in Array(sessions.values) where session.isIdle { session.client?.closeWhenSent() }
+        if sessions.isEmpty { return whenDrained.take()?() ?? () }
+        environment.loop.after(milliseconds: environment.settings.shutdown.drainMs) { [self] in
+            guard !sessions.isEmpty else { return }
+            environment.log.warning("requests still running are given up", ["clients": "\(sessions.count)"])
+            for session in Array(sessions.values) { session.close() }
+        }
     }
-}
-
-/// What sessions ask about most.
-extension ClientService {
-    package var settings: NodeSettings { node.settings }
-    var applied: AppliedPosition { common.applied }
-    var outcomes: Outcomes { common.outcomes }
-    package var isStopping: Bool { node.isStopping }
-    /// The number by which clients of MariaDB's own protocol know their session, another one on each node; the database's own are smaller.
-    package func connectionID(of session: ClientSession) -> UInt32 {
-        1 << 31 | UInt32(node.id.rawValue & 0xff) << 23 | UInt32(truncatingIfNeeded: session.number) & 0x7f_ffff
-    }
-    /// What clients are to take this server for: those before MariaDB 11 read no further than the first number, and must not find a 10 there.
-    package var serverVersion: String {
-        let version = node.databaseVersion.first?.isNumber ?? false ? node.databaseVersion : "10.11.0-MariaDB"
-        return version.hasPrefix("10.") ? "5.5.5-\(version)" : version
-    }
-    /// The collation and the status flags of the greeting.
-    package var greeting: (collation: UInt8, status: ServerStatus) { (defaults.collation, defaults.status) }
-
-    /// The largest request of a driver. The database applies its own `max_allowed_packet` if that is lower.
-    package var packetBytesMax: Int { max(settings.limits.lineBytes, defaults.packetBytes, 64 << 20) }
-
-    /// The largest request that a slave forwards: a driver's, with its envelope.
-    var forwardedBytesMax: Int { packetBytesMax + 4096 }
-
-    /// The memory for the requests of all clients. One request of the largest size always fits.
-    var requestMemoryBytes: Int {
-        let limits = settings.limits
-        return max(limits.allRequestBytes, limits.lineBytes, defaults.packetBytes > 64 << 20 ? forwardedBytesMax : 0)
-    }
-
-    var role: Role { node.role }
-    var masterWords: String { node.masterWords }
-    /// Whether commits wait for other nodes: then a commit under way must not be broken off, since the database would let it through.
-    var commitsWait: Bool { applied.limit != nil }
-
-    /// A client's statement committed here: whoever reads after its reply must see that.
-    func committed(_ gtid: GTID) {
-        if role == .master { applied.committed(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs()) }
-    }
-
-    package func ranOut(of kind: Shortages.Kind) { if common.ranOut(of: kind) { log.warning(kind.event) } }
 }

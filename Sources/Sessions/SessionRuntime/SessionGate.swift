@@ -1,39 +1,79 @@
+import Authentication
 import ClusterModel
-import MariaDBConnector
+import MySQLProtocol
 import NodeConfig
+import NodeCore
+import SessionMachine
 import StatementGate
-import TextProtocol
 
-/// What the gate says of a session's statements.
-extension ClientSession {
-    func read(_ sql: [UInt8], _ mode: LexicalMode) -> Result<Classification, Unsorted> {
-        guard form.isText else { return service.texts.read(sql, mode: mode, prepared: prepared) }
+/// Applies the statement gate to a session's texts, under the session's lexical mode and the node's role and settings.
+struct SessionGate {
+    private typealias Reading = Result<Classification, Unsorted>
+
+    let scope: SessionScope
+    let connection: SessionConnection
+
+    private var environment: SessionEnvironment { scope.environment }
+
+    /// Returns the verdict, and the mode in which the text was read.
+    func verdict(on text: [UInt8], _ form: StatementForm) -> (GateVerdict, LexicalMode) {
+        let (mode, otherMode) = scope.state.modes(local: connection.mode)
+        var (sql, reading) = (text, read(text, form, mode))
+        while case .success(let kind) = reading, let rewritten = kind.tellingOfAll(sql) ?? environment.node.endpoints.substituted(in: sql, kind) {
+            (sql, reading) = (rewritten, read(rewritten, form, mode))
+        }
+        var verdict = GateVerdict((try? reading.get()).map { Statement(sql, $0, form: form) }, refusal: refusal(of: reading))
+        if verdict.refusal != nil {
+            verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master) == nil
+        } else if let otherMode {
+            let other = read(sql, form, otherMode)
+            verdict.otherReading = refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
+        }
+        return (verdict, mode)
+    }
+
+    /// Classifies a statement whose dynamic SQL has been written out on the master. Returns nil if it has no classification.
+    func classifyResolved(_ sql: [UInt8]) throws(ReplyError) -> Classification? {
+        let reading = sql.withUnsafeBytes { classify($0, mode: connection.mode, prepared: scope.local.prepared) }
+        if let error = refusal(of: reading, as: .master, options) { throw error }
+        return try? reading.get()
+    }
+
+    private func read(_ sql: [UInt8], _ form: StatementForm, _ mode: LexicalMode) -> Reading {
+        let prepared = scope.state.preparedStatements(role: environment.role)
+        guard form.isText else { return environment.texts.read(sql, mode: mode, prepared: prepared) }
         return sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
     }
 
-    func refusal(of result: Result<Classification, Unsorted>) -> ReplyError? {
-        // As MariaDB answers where nothing but comments or semicolons came.
-        if case .failure(let unsorted) = result, unsorted.reason == .empty {
+    private func refusal(of reading: Reading) -> ReplyError? {
+        // MariaDB gives this error for a text of only comments or semicolons.
+        if case .failure(let error) = reading, error.reason == .empty {
             return ReplyError(number: 1065, state: "42000", message: Array("Query was empty".utf8))
         }
-        // What a slave forwarded is held to a slave's rules here, too.
-        return (tellsHold ? refusal(of: result, as: .slave) : nil) ?? refusal(of: result, as: service.role)
+        // A forwarded statement is held to a slave's rules on the master too.
+        return (scope.state.isForwarded ? refusal(of: reading, as: .slave) : nil) ?? refusal(of: reading, as: environment.role)
     }
 
-    func refusal(of result: Result<Classification, Unsorted>, as role: Role) -> ReplyError? {
-        var options = service.gateOptions(of: local.account, in: local.database)
-        if local.keepsConnection {
-            (options.multiStatements, options.clientFiles) = (service.settings.mysql.multiStatements && takesSeveral, local.options.sendsFiles)
+    private func refusal(of reading: Reading, as role: Role) -> ReplyError? {
+        var options = options
+        if scope.state.isDriver {
+            options.multiStatements = environment.settings.mysql.multiStatements && scope.state.allowsMultipleStatements
+            options.clientFiles = scope.state.options.sendsFiles
         }
-        guard
-            case .refuse(let refusal) = decide(
-                result, role: role, options: options, session: local.shape, master: service.masterWords)
-        else { return nil }
+        return refusal(of: reading, as: role, options)
+    }
+
+    private func refusal(of reading: Reading, as role: Role, _ options: GateOptions) -> ReplyError? {
+        let decision = decide(reading, role: role, options: options, session: connection.shape, master: environment.node.masterWords)
+        guard case .refuse(let refusal) = decision else { return nil }
         return ReplyError(ProtocolErrorCode(rawValue: refusal.code.rawValue) ?? .unknownStatement, refusal.message)
     }
 
-    /// On a slave, what is prepared is prepared on the master, but for what a READ ONLY transaction prepares here.
-    private var prepared: PreparedStatements {
-        service.role == .master || local.inTransaction ? local.prepared : forwarded?.prepared ?? local.prepared
+    private var options: GateOptions {
+        var options = GateOptions(
+            multiStatements: environment.settings.session.multiStatements, files: environment.settings.session.files && environment.role == .master,
+            sharesAccount: scope.identity.account == nil, values: environment.defaults.values)
+        options.isInSystemDatabase = scope.local.database == SystemTables.database
+        return options
     }
 }

@@ -1,5 +1,9 @@
+import Authentication
+import ClusterModel
 package import EventLoop
+import NodeCore
 import NodeLogging
+import SessionMachine
 package import SessionRuntime
 import SystemIO
 import TLS
@@ -26,41 +30,43 @@ package struct TextDoor {
     }
 
     package func accepted(_ descriptor: Int32) {
-        let channel = Channel(service.loop, descriptor)
-        if service.isStopping { return turnAway(channel, .stopping) }
-        channel.offer = { [service] in service.common.encryption.offer() }
+        let channel = Channel(service.environment.loop, descriptor)
+        if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
+        channel.offer = { [service] in service.environment.common.encryption.offer() }
         let isReserved = DescriptorReserve.has(descriptor)
-        if isReserved || !service.hasPlace { service.giveUpStranger() }
+        if isReserved || !service.hasFreeSlot { service.evictAnonymousClient() }
         do throws(SystemError) {
-            if service.hasPlace, !isReserved {
+            if service.hasFreeSlot, !isReserved {
                 let client = TextFrontEnd(self, channel)
                 try channel.start(client)
                 service.serve(client.session)
             } else {
                 let newcomer = Newcomer(self, channel, lacks: isReserved ? .descriptors : .places)
                 try channel.start(newcomer)
-                service.newcomers.enter(newcomer, of: PeerHost(of: descriptor), placesMax: service.common.newcomersMax) { [unowned newcomer] _ in
+                service.unidentified.enter(newcomer, of: PeerHost(of: descriptor), placesMax: service.environment.common.slots.unidentifiedMax) {
+                    [unowned newcomer] _ in
                     newcomer.turnAway()
                 }
             }
         } catch {
-            service.log.warning("a client could not be served", ["error": "\(error)"])
+            service.environment.log.warning("a client could not be served", ["error": "\(error)"])
         }
     }
 
     /// Somebody came by the socket in the data folder, which the node's user and root alone can open. They could as well read its files, so they are asked for
     /// no account: a node whose database is down, which knows none, can be operated all the same.
     package func operatorArrived(_ descriptor: Int32) {
-        let channel = Channel(service.loop, descriptor)
-        if service.isStopping { return turnAway(channel, .stopping) }
+        let channel = Channel(service.environment.loop, descriptor)
+        if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
         guard service.sessions.count < Self.operatorsMax else {
-            let words = "\(Self.operatorsMax) are connected by the node's data folder already; end one of them, or connect to \(service.node.address)"
+            let words =
+                "\(Self.operatorsMax) are connected by the node's data folder already; end one of them, or connect to \(service.environment.node.address)"
             return turnAway(channel, ReplyError(.tooManyConnections, words))
         }
         let client = TextFrontEnd(self, channel)
-        client.session.standing = .folder
+        client.session.identity.method = .dataDirectory
         do throws(SystemError) { try channel.start(client) } catch {
-            return service.log.warning("an operator could not be served", ["error": "\(error)"])
+            return service.environment.log.warning("an operator could not be served", ["error": "\(error)"])
         }
         service.serve(client.session)
     }
@@ -80,7 +86,7 @@ extension ReplyError {
     )
     static let plainClient = ReplyError(
         .authRequired, "this node takes clients by TLS alone (tls.clients is \"require\"): use ddbnode console --tls, or openssl s_client")
-    fileprivate static let stopping = ReplyError(.shuttingDown, "this node is stopping; connect to another one")
+
 }
 
 /// A connection beyond the clients' places: another node, which shows that in its first line, or a client, which is told that there is no room.
@@ -106,7 +112,7 @@ private final class Newcomer: ChannelHandler {
             if bytes.count > Self.lineBytesMax { turnAway() }
             return
         }
-        door.service.newcomers.leave(self)
+        door.service.unidentified.leave(self)
         // It takes no client's place: its first request makes it a link.
         let client = TextFrontEnd(door, channel)
         channel.handOver(to: client)
@@ -116,14 +122,14 @@ private final class Newcomer: ChannelHandler {
     }
 
     func turnAway() {
-        door.service.newcomers.leave(self)
+        door.service.unidentified.leave(self)
         channel.handOver(to: ClosingHandler())
-        door.service.ranOut(of: want)
-        channel.write { ReplyWriter().error(door.service.noPlace(for: want), into: &$0) }
+        door.service.environment.ranOut(of: want)
+        channel.write { ReplyWriter().error(door.service.admissionError(want), into: &$0) }
         channel.closeWhenSent()
     }
 
     func drained() {}
     func inputEnded() { turnAway() }
-    func ended(_ end: ChannelEnd) { door.service.newcomers.leave(self) }
+    func ended(_ end: ChannelEnd) { door.service.unidentified.leave(self) }
 }

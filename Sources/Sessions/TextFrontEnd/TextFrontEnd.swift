@@ -1,3 +1,5 @@
+import Authentication
+import ClusterModel
 import EventLoop
 import NodeConfig
 import SessionRuntime
@@ -23,8 +25,8 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         self.door = door
         self.channel = channel
         replies = TextReplies(channel)
-        outputBytesMax = door.service.settings.limits.outputBufferBytes
-        channel.budget = door.service.common.output
+        outputBytesMax = door.service.environment.settings.limits.outputBufferBytes
+        channel.budget = door.service.environment.common.output
     }
 
     // MARK: The channel
@@ -50,14 +52,14 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         reader.lineBytesMax = bytesMax
         let request = reader.next()
         if let request, let refusal = refusal(of: request) { return refusal }
-        channel.highWater = session.isAllowed ? outputBytesMax : Self.outputBytesMaxBeforeLogin
+        channel.highWater = session.identity.isAllowed ? outputBytesMax : Self.outputBytesMaxBeforeLogin
         switch request {
         case .command(.link(let version)): isNode { $0.linkArrived($1, version: version, rest: $2) }
         case .command(.peer(let version)): isNode { $0.peerArrived($1, version: version, rest: $2) }
         case .sql(let bytes)? where isForwarded:
             switch ClientRequest(packed: bytes) {
-            case .filePart(let part)?: session.take(file: part)
-            case .interruption?: session.endStatement()
+            case .filePart(let part)?: session.received(file: part)
+            case .interruption?: session.interrupt()
             case let request: return request ?? .sql(bytes)
             }
             return nextRequest(bytesMax: bytesMax)
@@ -69,26 +71,26 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     /// Nil where it may go on. The first request shows whether a client is there, which then may or may not go on as it came, and what it is besides.
     private func refusal(of request: Request) -> ClientRequest? {
-        if case .command(.forwarded) = request, !door.service.common.encryption.admits(channel) { return .fatal(.plain) }
+        if case .command(.forwarded) = request, !door.service.environment.common.encryption.admits(channel) { return .fatal(.plain) }
         guard !hasBegun else { return nil }
         hasBegun = true
         guard request.isClients else { return nil }
-        learnStanding()
-        return door.service.common.encryption.lets(channel) ? nil : .fatal(.plainClient)
+        authorizeByTransport()
+        return door.service.environment.common.encryption.lets(channel) ? nil : .fatal(.plainClient)
     }
 
     /// Who knows the secret could take all data as a node does, so nothing is kept from it here.
-    private func learnStanding() {
+    private func authorizeByTransport() {
         guard let transport = channel.transport else { return }
-        if transport.isNode { return session.standing = .secret }
-        guard let name = transport.commonName, door.service.settings.tls.isOperator(name) else { return }
-        session.standing = .certificate(name)
+        if transport.isNode { return session.identity.method = .clusterSecret }
+        guard let name = transport.commonName, door.service.environment.settings.tls.isOperator(name) else { return }
+        session.identity.method = .certificate(name)
     }
 
     /// Another node, whose connection belongs to the node's own loop from now on.
     private func isNode(_ take: @escaping @LoopActor @Sendable (any NodeArrivals, Connection, [UInt8]) -> Void) {
         let (nodes, rest) = (door.nodes, reader.takeRest())
-        door.service.forget(session)
+        session.ended()
         guard let connection = channel.giveAway() else { return }
         LoopActor.post { take(nodes, connection, rest) }
     }
@@ -103,16 +105,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
             replies.writer.format = format
             session.answer(.format(format))
         case .forwarded(let slave, let version):
-            do throws(ReplyError) {
-                guard version == ClientSession.forwardingVersion else {
-                    throw ReplyError(.badRequest, "the nodes are of different versions, so writes can't be forwarded: upgrade them all")
-                }
-                session.answer(try session.isForwarded(by: slave))
-                session.tellSlave(over: channel)
-                isForwarded = true
-            } catch {
-                session.answer(error)
-            }
+            isForwarded = session.acceptForwarding(from: slave, version: version, over: channel) || isForwarded
         default: session.answer(ReplyError(.badRequest, "this can't be asked for here"))
         }
     }

@@ -1,3 +1,4 @@
+import ClusterModel
 import EventLoop
 import MariaDBConnector
 import MySQLProtocol
@@ -64,11 +65,7 @@ final class TextReplies: ReplySink {
     }
 
     func ended(_ end: ResultEnd) {
-        guard let rows else {
-            let fields = StatementFields(
-                affected: end.affected, insertID: end.insertID, warnings: end.warnings, gtid: end.position, more: end.more)
-            return channel.write { writer.ok(fields, into: &$0) }
-        }
+        guard let rows else { return channel.write { writer.ok(end, into: &$0) } }
         self.rows = nil
         channel.write { rows.end(warnings: end.warnings, gtid: end.position, more: end.more, into: &$0) }
     }

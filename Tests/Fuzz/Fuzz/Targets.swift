@@ -1,12 +1,13 @@
 import BinlogFormat
 import ClusterModel
 import Consensus
+import DataDirectory
 import Digests
 import EventLoop
 import HTTPProtocol
 import MySQLProtocol
 import NodeConfig
-import NodeStorage
+import PeerProtocol
 import PeerTransport
 import Replication
 import SessionRuntime
@@ -151,7 +152,7 @@ private func peers(_ input: UnsafeRawBufferPointer) {
     let text = String(decoding: input, as: UTF8.self)
     _ = Membership.parse(text)
     let fields = text.split(separator: "\t", omittingEmptySubsequences: false).map { $0 == "-" ? nil : String($0) }
-    _ = (ElectionAsk(fields), VoteReply(fields), PeerStanding(fields), SessionKill(fields), VerifyScope(text), Inquiry(fields))
+    _ = (PeerRequest(fields), ElectionReply(fields), VerifyScope(text))
     _ = NodeReport(rows: [fields, fields, fields, fields])
 }
 

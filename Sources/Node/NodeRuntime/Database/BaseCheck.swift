@@ -1,11 +1,12 @@
 import ClusterModel
+import DataDirectory
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import MariaDBServer
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
 
 /// Runs each time the database comes up, before the node's role uses it, and deals with data that predates the log. See `LogOrigin`.
 @LoopActor struct BaseCheck {
@@ -28,17 +29,17 @@ import NodeStorage
     private var isPrivate: Bool { context.settings.database.mode == .private }
 
     func run() {
-        context.control.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog, @@GLOBAL.gtid_slave_pos AS slave") { result in
-            let found: SmallResult
+        context.database.readPositions { result in
+            let found: DatabasePositions
             do { found = try result.get() } catch { return done(.retry("\(error)")) }
-            let logged = Position(list: found["binlog"] ?? "") ?? .start
+            let logged = found.binlog
             switch use {
             case .master(let serverID, let epoch):
                 guard logged == .start else { return markBaseIfNeeded(at: logged, serverID, epoch) }
                 examine { _ in markBaseIfNeeded(at: logged, serverID, epoch) }
             case .slave(let journalEnd):
-                let isNew = logged == .start && journalEnd == .start && (found["slave"] ?? "").isEmpty
-                guard isNew, !context.logOrigin.isComplete, !hasPendingSnapshot else { return done(.ready(logged)) }
+                let isNew = logged == .start && journalEnd == .start && !found.hasReplicated
+                guard isNew, !context.database.logOrigin.isComplete, !hasPendingSnapshot else { return done(.ready(logged)) }
                 examine { done($0 == .tables && isPrivate ? .refused(foreignDataMessage) : .ready(logged)) }
             }
         }
@@ -58,10 +59,10 @@ import NodeStorage
     }
 
     private func examine(_ next: @escaping @LoopActor (LogOrigin.Contents) -> Void) {
-        context.logOrigin.examine { result in
+        context.database.logOrigin.examine { result in
             do {
                 let contents = try result.get()
-                try context.logOrigin.record(contents)
+                try context.database.logOrigin.record(contents)
                 next(contents)
             } catch {
                 done(.retry("the node cannot find out whether its database holds data: \(error)"))
@@ -72,12 +73,12 @@ import NodeStorage
     private func markBaseIfNeeded(at position: Position, _ serverID: UInt32, _ epoch: Epoch) {
         // On an external server that this node has led before, sessions older than the node still log under another id.
         let isForeign = position.gtid?.server != serverID && (isPrivate || !context.directory.state.wrote)
-        guard epoch == .first, position == .start || isForeign, !context.logOrigin.isComplete else { return done(.ready(position)) }
-        context.logOrigin.markBase(serverID: serverID) { result in
+        guard epoch == .first, position == .start || isForeign, !context.database.logOrigin.isComplete else { return done(.ready(position)) }
+        context.database.logOrigin.markBase(serverID: serverID) { result in
             if case .failure(let error) = result { return done(.retry("the existing data could not be given a position: \(error)")) }
             context.log.record("the database holds data from before this cluster; every new slave gets it by a snapshot", [:])
-            context.control.query("SELECT @@GLOBAL.gtid_binlog_pos") { result in
-                do { done(.ready(Position(list: try result.get().first ?? "") ?? .start)) } catch { done(.retry("\(error)")) }
+            context.database.readPositions { result in
+                do { done(.ready(try result.get().binlog)) } catch { done(.retry("\(error)")) }
             }
         }
     }

@@ -1,226 +1,182 @@
+import Authentication
 import ClusterModel
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import Master
-import NodeConfig
 import NodeCore
 import NodeLogging
 import SessionRuntime
 import Slave
 
-/// Looks at what the cluster depends on in the node's database, once a second, and sets it right where somebody changed it behind the node's back:
-/// root on its socket, a client with an account of its own and all rights, or a way that nobody thought of.
+/// Checks the database's required settings and the node's accounts once a second, and corrects changes that bypassed the node.
 @LoopActor final class DatabaseWatch {
-    private unowned let node: Node
-    /// What the node's accounts looked like when they were made: before anybody else came.
-    private var accountsMark: String?
-    /// What the last look at them found, and how often rights had changed by then.
-    private var accountsSeen: (changes: Int, differ: Bool)?
-    private var refusalsSeen: Int?
-    private var foreignWrites = ForeignWrites()
-    private var isLooking = false
-    /// What the last look found wrong, in words; empty: nothing.
-    private(set) var wrong: [String] = []
-    /// Why the node's accounts can't be looked at.
-    private var unseen: String?
-    /// How often something was set right.
+    /// ER_CON_COUNT_ERROR
+    private static let tooManyConnections: UInt32 = 1040
+    /// ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED, ER_MUST_CHANGE_PASSWORD_LOGIN
+    private static let loginErrors: Set<UInt32> = [1045, 1698, 4151, 1862]
+
+    /// The number of checks that had to correct something.
     private(set) var corrections = 0
+    private unowned let node: Node
+    /// The fingerprint of the node's accounts as the server created them.
+    private var accountsFingerprint: String?
+    /// The result of the last comparison with it, and the number of privilege changes at that time.
+    private var lastComparison: (changes: Int, differs: Bool)?
+    private var refusedConnections: Int?
+    private var foreignWrites = ForeignWrites()
+    private var isChecking = false
+    /// The deviations that the last check found.
+    private var findings: [String] = []
+    /// The reason why the accounts could not be read.
+    private var accountsError: String?
 
     init(_ node: Node) { self.node = node }
 
-    /// A sentence for a tired operator; nil when all is as it must be.
-    var words: String? {
+    private var database: LocalDatabase { node.context.database }
+    private var log: NodeLog { node.context.log }
+
+    /// A message for `health`.
+    var problem: String? {
         if let write = foreignWrites.found {
             return "Somebody wrote to this slave's database past its node, \(write) last; a copy of another node's takes its place."
         }
-        if let unseen { return "Whether somebody changed the node's accounts in its database can't be seen: \(unseen)." }
-        return wrong.isEmpty ? nil : "Its database was changed behind the node's back, which sets it right: \(wrong.joined(separator: "; "))."
+        if let accountsError { return "Whether somebody changed the node's accounts in its database can't be seen: \(accountsError)." }
+        return findings.isEmpty ? nil : "Its database was changed behind the node's back, which sets it right: \(findings.joined(separator: "; "))."
     }
 
-    /// The server was started.
-    func begin() {
-        (accountsMark, accountsSeen, refusalsSeen, isLooking, wrong, unseen) = (nil, nil, nil, false, [], nil)
+    /// The settings that the database must have now. Nil while the node itself is changing them.
+    private var required: RequiredSettings? {
+        guard node.database.isServing, !node.roles.isHalting, !node.context.isStopping, !node.admin.isChangingMaster, database.isUp else {
+            return nil
+        }
+        var required = RequiredSettings(
+            isMaster: node.roles.isMaster, serverID: node.roles.serverID, isPrivate: database.isPrivate,
+            connectionsMin: database.server?.connectionsMax ?? 0)
+        switch node.roles.current {
+        case .master(let master) where node.roles.isMaster: required.holdsCommits = master.gate.requiresSemiSync
+        case .slave(let slave): (required.holdsCommits, required.passesOverRows) = (false, slave.replica.passesOverRows)
+        case .master, .witness, .none: return nil
+        }
+        return required
+    }
+
+    func serverStarted() {
+        (accountsFingerprint, lastComparison, refusedConnections, isChecking, findings, accountsError) = (nil, nil, nil, false, [], nil)
         foreignWrites = ForeignWrites()
     }
 
-    /// Notes what the accounts look like, once a start: only the server itself has made any, and nobody else was let in yet.
-    func markAccounts(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
-        guard node.settings.database.mode == .private, accountsMark == nil else { return done(nil) }
-        node.control.query(Self.accounts) { [weak self] result in
-            switch result {
-            case .success(let found):
-                self?.accountsMark = found.first
-                done(nil)
-            case .failure(let error): done(error)
-            }
+    /// Records the accounts' fingerprint once per start of the server, before any client is let in.
+    func recordAccounts(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
+        guard database.isPrivate, accountsFingerprint == nil else { return done(nil) }
+        database.accounts.readFingerprint { [self] result in
+            do throws(DatabaseError) { accountsFingerprint = try result.get() } catch { return done(error) }
+            done(nil)
         }
     }
+
+    // MARK: Checking
 
     func tick() {
-        guard !isLooking, let needs = node.databaseNeeds else { return }
-        isLooking = true
-        node.control.query("\(needs.query), \(Self.refusals) AS refusals, @@GLOBAL.gtid_binlog_state AS written") { [weak self] result in
-            guard let self else { return }
-            switch result {
-            case .failure(let error): self.couldNotLook(error)
-            case .success(let found):
-                self.note(refusals: found["refusals"].flatMap { Int($0) } ?? 0)
-                self.lookForWrites(found["written"] ?? "", needs)
-                self.lookAtAccounts { self.judge(needs, found, accounts: $0) }
+        guard !isChecking, let required else { return }
+        isChecking = true
+        database.inspect(required) { [self] result in
+            let found: LocalDatabase.Inspection
+            do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
+            if found.refusedConnections > refusedConnections ?? .max { node.clients.ranOut(of: .databaseConnections) }
+            refusedConnections = found.refusedConnections
+            // Whatever a master's database logs is replicated, whoever wrote it.
+            if required.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.looked(found.binlogState, server: required.serverID) }
+            if let write = foreignWrites.found { rebuild(after: write) }
+            compareAccounts { [self] accounts in
+                isChecking = false
+                // The result is void if the node's role changed meanwhile.
+                if self.required == required { evaluate(found, accounts) }
             }
         }
     }
 
-    /// How many connections the server turned away since all that it takes were open.
-    private static let refusals =
-        "(SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'CONNECTION_ERRORS_MAX_CONNECTIONS')"
-
-    private func lookForWrites(_ state: String, _ needs: DatabaseNeeds) {
-        // A master's are the cluster's, whoever wrote them.
-        if needs.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.looked(state, server: needs.serverID) }
-        if let write = foreignWrites.found { node.takeBack(write) }
-    }
-
-    private func note(refusals: Int) {
-        if let before = refusalsSeen, refusals > before { node.clients.ranOut(of: .databaseConnections) }
-        refusalsSeen = refusals
-    }
-
-    /// Hears whether the node's accounts are other than they were made.
-    private func lookAtAccounts(_ done: @escaping @LoopActor (Result<Bool, DatabaseError>) -> Void) {
-        guard let accountsMark else { return done(.success(false)) }
-        // They change seldom.
+    /// Finds out whether the node's accounts have changed. It reads them only after a change of any account.
+    private func compareAccounts(_ done: @escaping LocalDatabase.Done<Bool>) {
+        guard let accountsFingerprint else { return done(.success(false)) }
         let changes = node.clients.rights.changes
-        if let accountsSeen, accountsSeen.changes == changes { return done(.success(accountsSeen.differ)) }
-        node.control.query(Self.accounts) { [weak self] in
-            let found = $0.map { $0.first != accountsMark }
-            if case .success(let differ) = found { self?.accountsSeen = (changes, differ) }
-            done(found)
+        if let lastComparison, lastComparison.changes == changes { return done(.success(lastComparison.differs)) }
+        database.accounts.readFingerprint { [self] result in
+            if case .success(let found) = result { lastComparison = (changes, found != accountsFingerprint) }
+            done(result.map { $0 != accountsFingerprint })
         }
     }
 
-    private func judge(_ needs: DatabaseNeeds, _ found: SmallResult, accounts: Result<Bool, DatabaseError>) {
-        isLooking = false
-        // The node itself changes these as its role changes; what was asked for before counts no more.
-        guard node.databaseNeeds == needs else { return }
-        let unmet = needs.unmet { found[$0] }
-        var words = unmet.map { $0.words(found: found[$0.variable]) }
-        var accountsDiffer = false
-        let unseenBefore = unseen
-        unseen = nil
-        switch accounts {
-        case .success(let differ):
-            accountsDiffer = differ
-            if differ { words.append("the accounts of the node were changed") }
-        // A database that is down says so elsewhere.
-        case .failure(let error) where error.lostConnection: break
-        case .failure(let error):
-            unseen = error.text
-            if unseen != unseenBefore { node.log.warning("the node's accounts in its database can't be looked at", ["why": "\(error)"]) }
+    private func evaluate(_ found: LocalDatabase.Inspection, _ accounts: Result<Bool, DatabaseError>) {
+        let (accountsDiffer, earlierError, earlier) = ((try? accounts.get()) ?? false, accountsError.take(), findings)
+        // A database that is down is reported elsewhere.
+        if case .failure(let error) = accounts, !error.lostConnection {
+            accountsError = error.text
+            if accountsError != earlierError { log.warning("the node's accounts in its database can't be looked at", ["why": "\(error)"]) }
         }
-        let before = wrong
-        wrong = words
-        guard !words.isEmpty else { return }
-        if words != before {
+        findings = found.unmet.map { $0.setting.mismatch(found: $0.found) } + (accountsDiffer ? ["the accounts of the node were changed"] : [])
+        guard !findings.isEmpty else { return }
+        let unmet = found.unmet.map(\.setting)
+        if findings != earlier {
             let event = "the database was changed behind the node's back"
-            node.log.error(event, ["what": words.joined(separator: "; ")])
-            // The values may be SQL.
+            log.error(event, ["what": findings.joined(separator: "; ")])
+            // The audit log gets no values, because they may be SQL.
             AuditLog.node.add(event, [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))])
         }
-        if !unmet.isEmpty || accountsDiffer { corrections += 1 }
-        if !unmet.isEmpty { setRight(unmet) }
-        if accountsDiffer { makeAccounts() }
+        corrections += 1
+        if !unmet.isEmpty { correct(unmet) }
+        if accountsDiffer { restoreAccounts(replacing: false) }
     }
 
-    private func setRight(_ unmet: [DatabaseNeeds.Need]) {
-        for need in unmet {
-            node.control.query(need.statement) { [node] result in
+    private func checkFailed(_ error: DatabaseError) {
+        isChecking = false
+        if error.number == Self.tooManyConnections { node.clients.ranOut(of: .databaseConnections) }
+        guard Self.loginErrors.contains(error.number) else { return }
+        let new = ["it does not let the node's own account in (\(error.text)); restart the node, which makes its accounts at every start"]
+        if findings != new { log.error("the database does not let the node in", ["why": "\(error)"]) }
+        findings = new
+    }
+
+    // MARK: Correcting
+
+    private func correct(_ unmet: [RequiredSettings.Setting]) {
+        for setting in unmet {
+            database.correct(setting) { [log] result in
                 guard case .failure(let error) = result else { return }
-                node.log.error("a setting of the database could not be set right", ["statement": need.statement, "why": "\(error)"])
+                log.error("a setting of the database could not be set right", ["statement": setting.statement, "why": "\(error)"])
             }
         }
-        if unmet.contains(where: \.isOfGate), let master = node.activeRole as? MasterRole { master.gate.setUpAgain() }
-        // Sessions that began meanwhile have what was wrong.
-        node.renewClientConnections()
+        if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.gate.setUpAgain() }
+        // Connections that were opened meanwhile have the wrong values.
+        node.database.renewClientConnections()
     }
 
-    /// First in a way that leaves clients no moment without their rights; where the accounts are not as they were then, by replacing them.
-    private func makeAccounts(replacing: Bool = false) {
-        guard let statements = node.database?.accountStatements(replacing: replacing) else { return }
-        node.control.queries(["SET SESSION sql_log_bin=0"] + statements + OutcomeTable.grants) { [weak self] result in
-            guard let self else { return }
-            // Whatever became of it: what the node writes later belongs into the log.
-            self.node.control.query("SET SESSION sql_log_bin=1") { _ in }
+    /// Repairs the accounts in place first, and replaces them if that does not restore them.
+    private func restoreAccounts(replacing: Bool) {
+        guard let server = database.server else { return }
+        database.accounts.restore(of: server, replacing: replacing) { [self] result in
             if case .failure(let error) = result {
-                guard replacing else { return self.makeAccounts(replacing: true) }
-                return self.node.log.error("the node's accounts could not be made again", ["why": ServerMessage.withoutValues("\(error)")])
+                guard replacing else { return restoreAccounts(replacing: true) }
+                return log.error("the node's accounts could not be made again", ["why": ServerMessage.withoutValues("\(error)")])
             }
-            self.node.control.query(Self.accounts) { [weak self] result in
-                guard let self, case .success(let found) = result else { return }
-                if !replacing, found.first != self.accountsMark { return self.makeAccounts(replacing: true) }
-                (self.accountsMark, self.accountsSeen) = (found.first, nil)
-                self.node.renewClientConnections()
+            database.accounts.readFingerprint { [self] result in
+                guard case .success(let found) = result else { return }
+                if !replacing, found != accountsFingerprint { return restoreAccounts(replacing: true) }
+                (accountsFingerprint, lastComparison) = (found, nil)
+                node.database.renewClientConnections()
             }
         }
     }
 
-    private func couldNotLook(_ error: DatabaseError) {
-        isLooking = false
-        if error.number == 1040 { node.clients.ranOut(of: .databaseConnections) }
-        // ER_ACCESS_DENIED_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED, ER_MUST_CHANGE_PASSWORD_LOGIN: a database that is down or busy says so elsewhere.
-        guard [1045, 1698, 4151, 1862].contains(error.number) else { return }
-        let words = ["it does not let the node's own account in (\(error.text)); restart the node, which makes its accounts at every start"]
-        if wrong != words { node.log.error("the database does not let the node in", ["why": "\(error)"]) }
-        wrong = words
-    }
-
-    private static let privileges = [
-        "Select", "Insert", "Update", "Delete", "Create", "Drop", "Grant", "References", "Index", "Alter", "Create_tmp_table", "Lock_tables",
-        "Create_view", "Show_view", "Create_routine", "Alter_routine", "Execute", "Event", "Trigger", "Delete_history",
-    ]
-
-    /// Passwords, rights, roles and locks of the node's accounts, and what everybody may in its own database, as one number. A role that a client makes belongs to
-    /// the account that makes it for the client.
-    private static let accounts = """
-        SELECT MD5(CONCAT_WS('#', \
-        (SELECT GROUP_CONCAT(User, '@', Host, '=', JSON_REMOVE(Priv, '$.password_last_changed') ORDER BY User, Host) \
-        FROM mysql.global_priv WHERE User LIKE 'ddbnode\\_%'), \
-        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(privileges.map { "\($0)_priv" }.joined(separator: ", "))) ORDER BY Host, Db, User) \
-        FROM mysql.db WHERE User LIKE 'ddbnode\\_%'), \
-        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Role, Admin_option) ORDER BY Host, User, Role) FROM mysql.roles_mapping \
-        WHERE User LIKE 'ddbnode\\_%' AND NOT (User = 'ddbnode_accounts' AND Admin_option = 'Y')), \
-        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Table_name, Table_priv, Column_priv) ORDER BY Host, User, Table_name) FROM mysql.tables_priv \
-        WHERE Db = 'ddbnode'))) AS mark
-        """
-}
-
-extension Node {
-    /// What the database must be like now; nil while the node brings it there.
-    var databaseNeeds: DatabaseNeeds? {
-        guard blocked == nil, !isHalting, !isStopping, change == nil, promotion == nil, database?.endpoint != nil else { return nil }
-        let isPrivate = settings.database.mode == .private
-        var needs = DatabaseNeeds(
-            isMaster: false, serverID: serverID, holdsCommits: nil, isPrivate: isPrivate, connectionsMin: database?.connectionsMax ?? 0)
-        if let master = activeRole as? MasterRole {
-            guard master.role == .master else { return nil }
-            needs.isMaster = true
-            needs.holdsCommits = master.gate.isHeldByDatabase
-            return needs
-        }
-        guard let slave = activeRole as? SlaveRole else { return nil }
-        needs.holdsCommits = false
-        needs.passesOverRows = slave.replica.passesOverRows
-        return needs
-    }
-}
-
-extension CommitGate {
-    /// Whether the database is to make commits wait; nil while that is being set up, and where it can't.
-    fileprivate var isHeldByDatabase: Bool? {
-        switch state {
-        case .open: isWanted ? nil : false
-        case .armed: true
-        case .arming, .afterCommit: nil
+    /// No other node has the write, so the slave's database is replaced by a snapshot.
+    private func rebuild(after write: GTID) {
+        let advice = database.isPrivate ? "nothing: a copy of another node's database takes its place" : "say .rebuild"
+        log.error(
+            "somebody wrote to this slave's database past its node; what was written is lost. Write through a node",
+            ["last": "\(write)", "do": advice])
+        guard database.isPrivate, let slave = node.roles.current.slave, !slave.isTakingSnapshot else { return }
+        do throws(ReplyError) { try slave.rebuilding.order("somebody wrote to its database past its node") } catch {
+            log.error("this slave can't be rebuilt yet", ["why": error.text])
         }
     }
 }

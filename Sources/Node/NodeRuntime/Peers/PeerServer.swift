@@ -1,13 +1,14 @@
 import ClusterModel
 import Consensus
 import ConsistencyCheck
+import DataDirectory
 import Digests
 import EventLoop
 import Monitoring
 import NodeConfig
 import NodeCore
 import NodeLogging
-import NodeStorage
+import PeerProtocol
 import PeerTransport
 import Replication
 import SessionRuntime
@@ -15,7 +16,7 @@ import Snapshots
 import TableChecksums
 import Telemetry
 
-/// Another node that asks this one, over a connection that began with `.peer 1`.
+/// Answers the `PeerRequest`s and snapshot requests that another node sends over one connection.
 @LoopActor final class PeerServer: ChannelHandler {
     private static let idleMsMax = 300_000
     private static let tickMs = 5000
@@ -26,19 +27,20 @@ import Telemetry
     private var frames = FrameReader()
     private var worker: VerifyWorker?
     private var giving: SnapshotSender?
-    /// The other node has proven what it is.
+    /// Whether the peer has authenticated.
     private(set) var hasGreeted = false
 
     init(_ node: Node, _ channel: Channel) throws(Digests.NoRandomness) {
         self.node = node
         self.channel = channel
         link = PeerAnswerer(
-            node.context.linkIdentity(over: channel), own: node.id, epoch: node.epoch, nonce: try Digests.random(32), idleMsMax: Self.idleMsMax,
+            node.context.linkIdentity(over: channel), own: node.context.id, epoch: node.elections.epoch, nonce: try Digests.random(32),
+            idleMsMax: Self.idleMsMax,
             nowMs: EventLoop.nowMs())
     }
 
     func begin(rest: [UInt8]) {
-        node.askers[ObjectIdentifier(self)] = self
+
         guard node.context.admits(channel) else { return perform(link.refuse(.plain)) }
         node.unproven.enter(self, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak self] _ in self?.channel.close() }
         perform(link.opening)
@@ -47,7 +49,7 @@ import Telemetry
     }
 
     private func tickLater() {
-        node.loop.after(milliseconds: Self.tickMs) { [weak self] in
+        node.context.loop.after(milliseconds: Self.tickMs) { [weak self] in
             guard let self, self.channel.isOpen else { return }
             self.perform(self.link.ticked(nowMs: EventLoop.nowMs()))
             self.tickLater()
@@ -76,25 +78,31 @@ import Telemetry
             case .answer(let fields): answer(fields)
             case .giveSnapshot(let kind): giveSnapshot(kind)
             case .close(let refusal):
-                if refusal.reason == .idTaken, let peer = link.peer { node.isSought(by: peer) }
+                if refusal.reason == .idTaken, let peer = link.peer { node.members.foundExistingCluster(of: peer) }
                 let peer = link.peer.map { "\($0.id)@\($0.address)" } ?? "unknown at \(PeerHost(of: channel.descriptor))"
-                node.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.words])
+                node.context.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.words])
                 channel.closeWhenSent()
             }
         }
     }
 
     private func answer(_ fields: [String?]) {
-        if let peer = link.peer, let id = NodeID(rawValue: peer.id), let rows = node.elections.answer(fields, from: id, uuid: peer.uuid) {
-            return say(rows.isEmpty ? .requestFailed([]) : .response(rows))
+        let unknown = Frame.requestFailed(VerifyProblem.failed("this version does not know that request").fields)
+        guard let peer = link.peer, let request = PeerRequest(fields) else { return say(unknown) }
+        switch request {
+        case .election(let request):
+            guard let id = NodeID(rawValue: peer.id) else { return say(unknown) }
+            let replies = node.elections.answer(request, from: id, uuid: peer.uuid)
+            say(replies.isEmpty ? .requestFailed([]) : .response(replies.map(\.fields)))
+        case .kill(let kill): node.clients.perform(kill) { [weak self] in self?.say(.response($0.rows)) }
+        case .monitoring(let request):
+            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return say(unknown) }
+            node.observer.answer(request, of: "\(peer.id)") { [weak self] in self?.say($0.map { .response($0) } ?? .requestFailed([])) }
+        case .verify(let request): answer(request)
         }
-        if let kill = SessionKill(fields) { return node.clients.perform(kill) { [weak self] in self?.say(.response([[$0.rawValue]])) } }
-        if let inquiry = Inquiry(fields), let peer = link.peer, node.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) {
-            return node.observer.answer(inquiry, of: "\(peer.id)") { [weak self] in self?.say($0.map { .response($0) } ?? .requestFailed([])) }
-        }
-        guard let request = VerifyRequest(fields) else {
-            return say(.requestFailed(VerifyProblem.failed("this version does not know that request").fields))
-        }
+    }
+
+    private func answer(_ request: VerifyRequest) {
         guard let worker = worker ?? node.verifier.lease() else { return say(.requestFailed(VerifyProblem.busy.fields)) }
         self.worker = worker
         Task {
@@ -111,7 +119,7 @@ import Telemetry
     }
 
     private func giveSnapshot(_ kind: SnapshotKind) {
-        channel.highWater = node.settings.replication.sendBufferBytes
+        channel.highWater = node.context.settings.replication.sendBufferBytes
         let joiner = link.peer.map { "\($0.id)@\($0.address)" } ?? "-"
         let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner) { [weak self] result in
             guard let self else { return }
@@ -130,11 +138,10 @@ import Telemetry
     func inputEnded() { channel.close() }
 
     func ended(_ end: ChannelEnd) {
-        node.unproven.leave(self)
         giving?.close()
         node.verifier.release(worker)
         worker = nil
-        node.askers[ObjectIdentifier(self)] = nil
+        node.peers.ended(self)
     }
 
     func close() { channel.close() }

@@ -1,3 +1,6 @@
+import EventLoop
+import MariaDBConnector
+
 /// One session, as `.sessions` tells it.
 package struct SessionRow: Sendable {
     /// In the order in which they are listed.
@@ -29,6 +32,17 @@ package struct SessionRow: Sendable {
         LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_state <> 'LOCK WAIT' \
         WHERE p.COMMAND IN ('Query', 'Execute', 'Bulk_execute') GROUP BY p.ID, p.STATE LIMIT \(countMax)
         """
+
+    private static let databaseWaitMs = 500
+
+    /// Calls `done` with the rows of `.sessions`, even if the database hangs.
+    static func list(_ sessions: [SessionRow], _ environment: SessionEnvironment, done: @escaping ([[String?]]) -> Void) {
+        guard sessions.contains(where: { $0.statement != nil && $0.connection != nil }) else { return done(table(sessions, [])) }
+        var pending: [SessionRow]? = sessions
+        func finish(_ answer: [[String?]]) { if let all = pending.take() { done(table(all, answer)) } }
+        environment.loop.after(milliseconds: databaseWaitMs) { finish([]) }
+        environment.lookups.query(question) { finish((try? $0.get().rows) ?? []) }
+    }
 
     /// Of `columns`: the busy ones first, and of those the oldest.
     /// - Parameter answer: to `question`; empty where none came.

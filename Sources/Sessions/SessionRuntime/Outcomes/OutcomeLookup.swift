@@ -1,58 +1,64 @@
 import ClusterModel
 import MariaDBConnector
 import NodeCore
-import TextProtocol
+import SessionMachine
 
-/// What became of a transaction, as the database and the node know it.
-extension ClientService {
-    /// What this node's database has of it: nil where nothing.
-    func find(_ id: TransactionID, _ done: @escaping (Result<Outcome?, ReplyError>) -> Void) {
-        lookups.query(OutcomeTable.find(id)) { [self] result in
+/// Finds the outcome of a transaction by its ID.
+struct OutcomeLookup {
+    typealias Done = (Result<TransactionOutcome, ReplyError>) -> Void
+
+    private let environment: SessionEnvironment
+
+    init(_ environment: SessionEnvironment) { self.environment = environment }
+
+    private var outcomes: Outcomes { environment.outcomes }
+
+    /// Calls `done` with nil if the local database does not have the ID.
+    func findLocally(_ id: TransactionID, _ done: @escaping (Result<TransactionOutcome?, ReplyError>) -> Void) {
+        environment.lookups.query(OutcomeTable.find(id)) { result in
             switch result {
             case .success(let found):
                 guard !found.rows.isEmpty else { return done(.success(nil)) }
                 let gtid = found.first.flatMap { GTID($0) } ?? outcomes.gtid(of: id)
                 done(.success(gtid.map(outcomes.isBeyondWatermark) ?? false ? .open : .committed(gtid)))
             case .failure(let error) where OutcomeTable.missing.contains(error.number): done(.success(nil))
-            case .failure(let error): done(.failure(PoolWords.reply(.databaseDown(error))))
+            case .failure(let error): done(.failure(PoolError.databaseDown(error).reply))
             }
         }
     }
 
-    /// The master's answer.
-    func tellOutcome(of id: TransactionID, _ done: @escaping (Result<Outcome, ReplyError>) -> Void) {
+    /// Gives the final answer, which only the master can.
+    func findOnMaster(_ id: TransactionID, _ done: @escaping Done) {
         if outcomes.isUndecided(id) { return done(.success(.open)) }
-        guard let session = outcomes.lostSession(of: id) else { return look(id, done) }
-        lookups.query("SELECT COUNT(*) AS n FROM information_schema.processlist WHERE id=\(session)") { [self] result in
+        guard let session = outcomes.lostSession(of: id) else { return findInTable(id, done) }
+        // The connection broke, and its server thread may still be committing.
+        environment.lookups.query("SELECT COUNT(*) AS n FROM information_schema.processlist WHERE id=\(session)") { result in
             guard (try? result.get())?.first == "0" else { return done(.success(.open)) }
             outcomes.isNotLost(id)
-            look(id, done)
+            findInTable(id, done)
         }
     }
 
-    private func look(_ id: TransactionID, _ done: @escaping (Result<Outcome, ReplyError>) -> Void) {
-        find(id) { [self] result in
-            switch result {
-            case .failure(let error): done(.failure(node.notReady ?? error))
-            case .success(let found):
-                // What a master's database has at its start counts once enough nodes have it, too.
-                if let why = node.notReady { return done(found == nil ? .failure(why) : .success(.open)) }
-                if let found { return done(.success(found)) }
-                confirmNone(done)
+    private func findInTable(_ id: TransactionID, _ done: @escaping Done) {
+        findLocally(id) { result in
+            switch (result, environment.node.notReady) {
+            case (.failure(let error), let notReady): done(.failure(notReady ?? error))
+            // The transactions that a master's database has at its start count only once a quorum has them.
+            case (.success(let found), let notReady?): done(found == nil ? .failure(notReady) : .success(.open))
+            case (.success(let found?), nil): done(.success(found))
+            case (.success(nil), nil): confirmNotCommitted(done)
             }
         }
     }
 
-    private static let notConfirmed = ReplyError(
-        .noQuorum, "it is not committed here, and too few nodes answered to confirm that this is the master still: its outcome is not known now")
-
-    /// Another master may know more, where there can be one.
-    private func confirmNone(_ done: @escaping (Result<Outcome, ReplyError>) -> Void) {
-        guard commitsWait else { return done(.success(.notCommitted)) }
-        ask {
+    /// A newer master could have committed the transaction, so this node first confirms that it still leads.
+    private func confirmNotCommitted(_ done: @escaping Done) {
+        guard environment.commitsWait else { return done(.success(.notCommitted)) }
+        environment.ask {
             $0.confirmedPosition($1)
         } done: { (confirmed: Result<Position, ReplyError>) in
-            done(confirmed.map { _ in .notCommitted }.mapError { $0.code == .node(.noQuorum) ? Self.notConfirmed : $0 })
+            let message = "it is not committed here, and too few nodes confirmed that this is still the master: its outcome is not known now"
+            done(confirmed.map { _ in .notCommitted }.mapError { $0.code == .node(.noQuorum) ? ReplyError(.noQuorum, message) : $0 })
         }
     }
 }

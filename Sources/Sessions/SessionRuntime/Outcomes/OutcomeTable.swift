@@ -5,20 +5,6 @@ import NodeCore
 /// `ddbnode.outcomes`: the ids of transactions that are committed. A row is written by the transaction itself, so it is there, on every node, exactly
 /// when that is.
 package enum OutcomeTable {
-    private static let definition = """
-        CREATE TABLE IF NOT EXISTS ddbnode.outcomes (id VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY, \
-        gtid VARCHAR(42) CHARACTER SET ascii COLLATE ascii_bin NULL, at_ms BIGINT UNSIGNED NOT NULL, KEY (at_ms)) ENGINE=InnoDB
-        """
-
-    /// The node's own tables, as every node's database has them from its first start on.
-    package static let definitions = EpochMarker.tableDefinition + [definition]
-    /// Clients' accounts, too, store their ids, and nothing else: dynamic SQL that the gate can't read gets as far as that. What was granted on the
-    /// whole table before is taken back.
-    package static let grants = [
-        "GRANT INSERT ON ddbnode.outcomes TO PUBLIC", "REVOKE INSERT ON ddbnode.outcomes FROM PUBLIC",
-        "GRANT INSERT (id, at_ms) ON ddbnode.outcomes TO PUBLIC",
-    ]
-
     /// `nowMs`: of the cluster's `RunningTime`.
     static func insert(_ id: TransactionID, nowMs: UInt64) -> String {
         "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('\(id)', \(nowMs))"
@@ -48,6 +34,5 @@ package enum OutcomeTable {
     static let missing: Set<UInt32> = [1146, 1049]
     /// ER_DUP_ENTRY
     static let duplicate: UInt32 = 1062
-    /// ER_TABLEACCESS_DENIED_ERROR, ER_COLUMNACCESS_DENIED_ERROR
-    static let denied: Set<UInt32> = [1142, 1143]
+
 }

@@ -1,20 +1,11 @@
 import ClusterModel
 import EventLoop
+import LocalDatabase
 import MariaDBConnector
 import NodeCore
+import SessionMachine
 import StatementGate
 import Synchronization
-import TextProtocol
-
-/// What became of a transaction that has an id.
-enum Outcome: Equatable {
-    /// It is on enough nodes. Its GTID is not known for a moment after that.
-    case committed(GTID?)
-    /// It is still to be decided: it is open, or waits for enough nodes.
-    case open
-    /// It is not committed, and will not be unless it is sent again.
-    case notCommitted
-}
 
 /// The transactions with ids, of all loops: which are open here, and what became of the others.
 package final class Outcomes: Sendable {
@@ -98,14 +89,4 @@ package final class Outcomes: Sendable {
     func gtid(of id: TransactionID) -> GTID? { state.withLock { $0.remembered[id] } }
     func unstored(atMost most: Int) -> (entries: [RememberedOutcomes.Entry], end: Int) { state.withLock { $0.remembered.unstored(atMost: most) } }
     func stored(upTo end: Int) { state.withLock { $0.remembered.store(upTo: end) } }
-}
-
-extension Outcome {
-    var fields: [ReplyField] {
-        switch self {
-        case .committed(let gtid): [.text("outcome", "committed"), .text("gtid", Position(gtid).description)]
-        case .open: [.text("outcome", "open")]
-        case .notCommitted: [.text("outcome", "none")]
-        }
-    }
 }

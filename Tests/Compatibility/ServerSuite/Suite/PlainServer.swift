@@ -1,3 +1,4 @@
+import LocalDatabase
 import CampaignHarness
 import ClusterModel
 import Glibc

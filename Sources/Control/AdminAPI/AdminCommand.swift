@@ -1,0 +1,53 @@
+package import ClusterModel
+
+/// An operator's request. Dot commands and HTTP routes are adapters that build one of these.
+package enum AdminCommand: Equatable, Sendable {
+    case status
+    case nodes
+    /// Lists the recent entries of the audit log.
+    case events
+    /// Lists the statement digests of all nodes.
+    case digests
+    /// Lists the sessions of all nodes.
+    case sessions
+    /// Compares every node's data with the master's.
+    case verify(VerifyScope)
+    case remove(NodeID)
+    /// Replaces this slave's database with a snapshot.
+    case rebuild
+    /// Makes this node master. With `force`, it does so even if acknowledged writes may be lost.
+    case promote(force: Bool)
+    /// Makes another node master. Without an ID, the most up-to-date slave is chosen.
+    case switchover(NodeID?)
+    /// Pauses automatic failover on all nodes.
+    case pause
+    case resume
+    case reload
+    case restart
+    case shutdown
+
+    /// The command as the audit log records it. Nil if it is not audited.
+    package var auditText: String? {
+        switch self {
+        case .status, .nodes, .events, .digests, .sessions: nil
+        case .verify(let scope): "verify \(scope.displayName)"
+        case .remove(let id): "remove \(id)"
+        case .rebuild: "rebuild"
+        case .promote(let force): force ? "promote force" : "promote"
+        case .switchover(let id): id.map { "switchover \($0)" } ?? "switchover"
+        case .pause: "pause"
+        case .resume: "resume"
+        case .reload: "reload"
+        case .restart: "restart"
+        case .shutdown: "shutdown"
+        }
+    }
+
+    /// Whether a witness or a removed node refuses it.
+    package var needsData: Bool {
+        switch self {
+        case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions: true
+        case .status, .nodes, .events, .remove, .switchover, .reload, .restart, .shutdown: false
+        }
+    }
+}

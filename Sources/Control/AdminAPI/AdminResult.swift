@@ -1,0 +1,91 @@
+package import ClusterModel
+
+/// The result of an `AdminCommand`.
+package enum AdminResult: Sendable {
+    case status([StatusField])
+    case nodes([NodeStatus], replicas: [StockReplica])
+    case table(AdminTable)
+    case removed(NodeID, NodeAddress)
+    case rebuildBegun(from: Position)
+    case promoted(NodeID, Epoch, without: AbsentVoters?)
+    case switchedOver(to: NodeID, NodeAddress, tookMs: Int)
+    case failoverPaused(Bool)
+    case reloaded(changed: [String], needRestart: [String])
+    case restartBegun
+    case shutdownBegun
+
+    /// The voters that a promotion did without.
+    package struct AbsentVoters: Sendable {
+        let nodes: [NodeID]
+        /// The end of the log that the new master keeps.
+        let logEnd: Position?
+        let mayHaveLostWrites: Bool
+
+        package init(_ nodes: [NodeID], logEnd: Position?, mayHaveLostWrites: Bool) {
+            (self.nodes, self.logEnd, self.mayHaveLostWrites) = (nodes, logEnd, mayHaveLostWrites)
+        }
+    }
+
+    package enum Presentation {
+        case fields([ReplyField])
+        case table(AdminTable)
+    }
+
+    /// The result as a reply shows it. The names of fields and columns are a released interface.
+    package var presentation: Presentation {
+        switch self {
+        case .status(let fields): return .table(AdminTable(["name", "value"], fields.map { [$0.name, $0.value.description] }))
+        case .nodes(let nodes, let replicas):
+            let columns = ["node", "role", "address", "state", "received", "applied", "lag_ms", "last_seen_ms"]
+            return .table(AdminTable(columns, nodes.map(Self.row) + replicas.map(Self.row)))
+        case .table(let table): return .table(table)
+        case .removed(let id, let address): return .fields([.number("removed", UInt64(id.rawValue)), .text("address", address.description)])
+        case .rebuildBegun(let position): return .fields([.text("rebuild", "begun"), .text("from", position.description)])
+        case .promoted(let id, let epoch, let absent):
+            var fields: [ReplyField] = [.number("master", UInt64(id.rawValue)), .number("epoch", epoch.rawValue)]
+            guard let absent else { return .fields(fields) }
+            fields += [.text("without", absent.nodes.map { "\($0)" }.joined(separator: ",")), .text("keeps", absent.logEnd?.description ?? "-")]
+            return .fields(fields + (absent.mayHaveLostWrites ? [.text("lost", "what-was-beyond")] : []))
+        case .switchedOver(let id, let address, let tookMs):
+            return .fields([.number("master", UInt64(id.rawValue)), .text("address", address.description), .number("took_ms", UInt64(tookMs))])
+        case .failoverPaused(let isPaused): return .fields([.text("failover", isPaused ? "paused" : "resumed")])
+        case .reloaded(let changed, let needRestart):
+            return .fields([.text("changed", Self.list(changed)), .text("need_restart", Self.list(needRestart))])
+        case .restartBegun: return .fields([.text("restart", "begun")])
+        case .shutdownBegun: return .fields([.text("shutdown", "begun")])
+        }
+    }
+
+    /// Joins configuration keys with commas. An empty list is `-`.
+    package static func list(_ keys: [String]) -> String { keys.isEmpty ? "-" : keys.joined(separator: ",") }
+
+    private static func row(_ node: NodeStatus) -> [String?] {
+        let times: [String?] = [node.lagMs.map { "\($0)" }, node.lastSeenMs.map { "\($0)" }]
+        return ["\(node.id)", node.role.rawValue, node.address, "\(node.state)", "\(node.received)", "\(node.applied)"] + times
+    }
+
+    private static func row(_ replica: StockReplica) -> [String?] {
+        ["\(replica.serverID)", "replica", replica.address, "\(MemberState.streaming)", "\(replica.position)", nil, nil, "0"]
+    }
+}
+
+package struct AdminTable: Sendable {
+    package let columns: [String]
+    package let rows: [[String?]]
+    /// The log position that the rows describe, if they describe one.
+    package let position: Position?
+
+    package init(_ columns: [String], _ rows: [[String?]], at position: Position? = nil) {
+        (self.columns, self.rows, self.position) = (columns, rows, position)
+    }
+}
+
+/// A MariaDB replica or a change data capture client that reads a node's binlog.
+package struct StockReplica: Sendable {
+    package let serverID: UInt32
+    let address: String
+    /// The last transaction that it was sent.
+    package var position = Position.start
+
+    package init(serverID: UInt32, address: String) { (self.serverID, self.address) = (serverID, address) }
+}

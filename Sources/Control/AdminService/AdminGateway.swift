@@ -1,0 +1,64 @@
+package import AdminAPI
+package import Authentication
+package import ClusterModel
+package import EventLoop
+package import NodeCore
+package import NodeLogging
+
+/// Carries out admin commands on the node's loop. The caller has checked the client's privileges.
+@LoopActor package protocol AdminHandler: AnyObject, Sendable {
+    typealias Done = @LoopActor @Sendable (Result<AdminResult, ReplyError>) -> Void
+
+    /// - Parameter client: the number by which `cancel` finds the command.
+    func perform(_ command: AdminCommand, client: UInt64, done: @escaping Done)
+    /// Ends the verification of a client that has disconnected.
+    func cancel(client: UInt64)
+}
+
+/// The entry point for admin commands of every protocol: checks privileges, calls the node, and writes the audit log.
+package struct AdminGateway {
+    private let node: NodeView
+    private let handler: any AdminHandler
+    private let log: NodeLog
+
+    package init(_ node: NodeView, _ handler: any AdminHandler, log: NodeLog) { (self.node, self.handler, self.log) = (node, handler, log) }
+
+    /// - Parameter authorized: called when the client has been found to have the privilege.
+    package func perform(
+        _ command: AdminCommand, for client: ClientIdentity, authorized: @escaping () -> Void = {},
+        done: @escaping (Result<AdminResult, ReplyError>) -> Void
+    ) {
+        if command.needsData, let refusal = node.facts.dataRefusal { return done(.failure(refusal)) }
+        let isVerification = if case .verify = command { true } else { false }
+        if isVerification, let error = node.facts.notReady { return done(.failure(error)) }
+        authorize(command, client) { refusal in
+            // A verification may take hours, so its start is recorded.
+            if refusal != nil || isVerification, let text = command.auditText { audit(text, by: client, error: refusal, isUnprivileged: true) }
+            if let refusal { return done(.failure(refusal)) }
+            authorized()
+            node.ask { [handler, number = client.number] in
+                handler.perform(command, client: number, done: $0)
+            } done: { (result: Result<AdminResult, ReplyError>) in
+                let error: ReplyError? = if case .failure(let error) = result { error } else { nil }
+                if !isVerification, let text = command.auditText { audit(text, by: client, error: error) }
+                done(result)
+            }
+        }
+    }
+
+    package func cancel(for client: ClientIdentity) { LoopActor.post { [handler, number = client.number] in handler.cancel(client: number) } }
+
+    /// - Parameter isUnprivileged: whether any client could cause this entry. Such entries are rate-limited.
+    package func audit(_ command: String, by client: ClientIdentity, error: ReplyError?, isUnprivileged: Bool = false) {
+        log.record("an operator's command", ["command": command, "by": client.auditName, "answer": error?.text ?? "ok"], isAnybodys: isUnprivileged)
+    }
+
+    private func authorize(_ command: AdminCommand, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
+        switch command {
+        case .status, .nodes: done(nil)
+        case .verify(let scope): Privilege.read(scope).check(client, done: done)
+        case .events, .digests, .sessions, .remove, .rebuild, .promote, .switchover, .pause, .resume, .reload, .restart, .shutdown:
+            Privilege.operateCluster.check(client, done: done)
+        }
+    }
+}

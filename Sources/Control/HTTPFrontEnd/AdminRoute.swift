@@ -1,0 +1,36 @@
+import AdminAPI
+import ClusterModel
+import NodeConfig
+
+/// The paths that an operator can POST to. Each is an adapter for an `AdminCommand`.
+enum AdminRoute: String {
+    case switchover = "/switchover"
+    case pause = "/pause"
+    case resume = "/resume"
+    case restart = "/restart"
+    case reload = "/reload"
+
+    /// Returns the command, and the node that must be master for it. An unknown parameter is an error, because it may be a condition.
+    ///
+    /// - Parameter body: nothing, or a JSON object. The query may carry the same parameters.
+    func parse(body: [UInt8], query: [String: String]) throws(ReplyError) -> (command: AdminCommand, leader: NodeID?) {
+        guard var rest = (body.isEmpty ? [:] : FlatJSON.members(of: body))?.merging(query, uniquingKeysWith: { first, _ in first }) else {
+            throw ReplyError(.badRequest, #"the body is no JSON object of plain values, such as {"candidate": "2"}"#)
+        }
+        func node(_ name: String) throws(ReplyError) -> NodeID? {
+            guard let text = rest.removeValue(forKey: name) else { return nil }
+            guard let id = NodeID(text) else { throw ReplyError(.badRequest, "\(name) is a node's number; /cluster lists them") }
+            return id
+        }
+        let found: (AdminCommand, NodeID?) =
+            switch self {
+            case .switchover: (.switchover(try node("candidate")), try node("leader"))
+            case .pause: (.pause, nil)
+            case .resume: (.resume, nil)
+            case .restart: (.restart, nil)
+            case .reload: (.reload, nil)
+            }
+        if let name = rest.keys.min() { throw ReplyError(.badRequest, "\(rawValue) does not know \"\(name.prefix(40))\", so nothing was done") }
+        return found
+    }
+}

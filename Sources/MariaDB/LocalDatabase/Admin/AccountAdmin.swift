@@ -1,0 +1,57 @@
+import BinlogFormat
+package import EventLoop
+import MariaDBConnector
+
+/// Operations on the node's own accounts and tables. None of them is logged, because every node makes its own.
+@LoopActor package struct AccountAdmin {
+    private nonisolated static let outcomesTable = """
+        CREATE TABLE IF NOT EXISTS ddbnode.outcomes (id VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY, \
+        gtid VARCHAR(42) CHARACTER SET ascii COLLATE ascii_bin NULL, at_ms BIGINT UNSIGNED NOT NULL, KEY (at_ms)) ENGINE=InnoDB
+        """
+    package nonisolated static let tableDefinitions: [String] = EpochMarker.tableDefinition + [outcomesTable]
+
+    /// Every account may store the IDs of its transactions, and nothing else. An earlier grant on the whole table is revoked.
+    package nonisolated static let publicGrants: [String] = [
+        "GRANT INSERT ON ddbnode.outcomes TO PUBLIC", "REVOKE INSERT ON ddbnode.outcomes FROM PUBLIC",
+        "GRANT INSERT (id, at_ms) ON ddbnode.outcomes TO PUBLIC",
+    ]
+
+    private static let privileges: [String] = [
+        "Select", "Insert", "Update", "Delete", "Create", "Drop", "Grant", "References", "Index", "Alter", "Create_tmp_table", "Lock_tables",
+        "Create_view", "Show_view", "Create_routine", "Alter_routine", "Execute", "Event", "Trigger", "Delete_history",
+    ]
+
+    /// A role that a client creates is granted to the account that creates it on the client's behalf, so those grants are left out.
+    private static let fingerprint = """
+        SELECT MD5(CONCAT_WS('#', \
+        (SELECT GROUP_CONCAT(User, '@', Host, '=', JSON_REMOVE(Priv, '$.password_last_changed') ORDER BY User, Host) \
+        FROM mysql.global_priv WHERE User LIKE 'ddbnode\\_%'), \
+        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(privileges.map { "\($0)_priv" }.joined(separator: ", "))) ORDER BY Host, Db, User) \
+        FROM mysql.db WHERE User LIKE 'ddbnode\\_%'), \
+        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Role, Admin_option) ORDER BY Host, User, Role) FROM mysql.roles_mapping \
+        WHERE User LIKE 'ddbnode\\_%' AND NOT (User = 'ddbnode_accounts' AND Admin_option = 'Y')), \
+        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Table_name, Table_priv, Column_priv) ORDER BY Host, User, Table_name) FROM mysql.tables_priv \
+        WHERE Db = 'ddbnode'))) AS mark
+        """
+
+    let control: ControlConnection
+
+    /// - Parameter opensMemoryTables: a slave must open its MEMORY tables unlogged, because the server logs a TRUNCATE on first use.
+    package func createOwnTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.Done<Void>) {
+        runUnlogged(Self.tableDefinitions + Self.publicGrants + (opensMemoryTables ? [MemoryTables.openEach] : []), done)
+    }
+
+    /// Restores the accounts that the server was started with. Unless it is `replacing`, clients never lack their privileges meanwhile.
+    package func restore(of server: DatabaseServer, replacing: Bool, done: @escaping LocalDatabase.Done<Void>) {
+        runUnlogged(server.accountStatements(replacing: replacing) + Self.publicGrants, done)
+    }
+
+    /// Reads a hash of the passwords, privileges, roles and locks of the node's accounts, and of all grants on its database.
+    package func readFingerprint(_ done: @escaping LocalDatabase.Done<String?>) { control.query(Self.fingerprint) { done($0.map(\.first)) } }
+
+    private func runUnlogged(_ statements: [String], _ done: @escaping LocalDatabase.Done<Void>) {
+        control.queries(["SET SESSION sql_log_bin=0"] + statements) { result in
+            control.queries(["SET SESSION sql_log_bin=1"]) { restored in done(result.flatMap { restored }) }
+        }
+    }
+}

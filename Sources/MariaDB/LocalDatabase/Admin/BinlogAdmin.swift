@@ -1,0 +1,70 @@
+package import ClusterModel
+package import EventLoop
+import MariaDBConnector
+
+/// Operations on the server's binlog.
+@LoopActor package struct BinlogAdmin {
+    package struct File {
+        package let name: String
+        package let bytes: Int
+    }
+
+    static let flushes: [String] = ["FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS"]
+    /// Crash recovery logs a few events, and the node checks right after it.
+    private static let recoveryEventsMax = 500
+
+    let control: ControlConnection
+
+    /// Lists the files, oldest first.
+    package func files(_ done: @escaping LocalDatabase.Done<[File]>) {
+        control.query("SHOW BINARY LOGS") { result in
+            done(
+                result.map { found in
+                    found.rows.compactMap { row in
+                        guard row.count >= 2, let name = row[0], let bytes = row[1].flatMap({ Int($0) }) else { return nil }
+                        return File(name: name, bytes: bytes)
+                    }
+                })
+        }
+    }
+
+    /// Finds the position that precedes the file, which its second event lists. Calls `done` with nil if that fails.
+    package func start(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
+        control.query("SHOW BINLOG EVENTS IN '\(file.name)' LIMIT 2") { result in
+            guard case .success(let found) = result, found.rows.count == 2, let list = found.rows[1].last ?? nil else { return done(nil) }
+            let gtids = list.dropFirst().dropLast().split(separator: ",").compactMap { GTID($0.drop { $0 == " " }) }
+            done(gtids.filter { $0.domain == 0 }.map { Position($0) }.max() ?? .start)
+        }
+    }
+
+    package func purge(before file: File, done: @escaping LocalDatabase.Done<Void>) {
+        control.queries(["PURGE BINARY LOGS TO '\(file.name)'"], done: done)
+    }
+
+    /// Makes all commits so far durable, although a slave's database does not sync each one.
+    package func flush(done: @escaping LocalDatabase.Done<Void>) { control.queries(Self.flushes, done: done) }
+
+    /// Stops replication and replaces the binlog by an empty one that follows `position`.
+    package func reset(after position: Position, done: @escaping LocalDatabase.Done<Void>) {
+        // An empty binlog state would claim that no transactions preceded it.
+        control.queries(["STOP SLAVE", "RESET MASTER"] + (position.gtid.map { ["SET GLOBAL gtid_binlog_state='\($0)'"] } ?? []), done: done)
+    }
+
+    /// Finds out whether the transactions that a slave's database logged under its own server ID were written bypassing the node.
+    /// Otherwise they are the DDL statements that crash recovery logs into the newest file.
+    package func endsWithForeignWrite(_ done: @escaping LocalDatabase.Done<Bool>) {
+        control.query("SHOW MASTER STATUS") { status in
+            let file: String
+            do throws(DatabaseError) { file = try status.get().first ?? "" } catch { return done(.failure(error)) }
+            control.query("SHOW BINLOG EVENTS IN \(Quoting.text(file)) LIMIT \(Self.recoveryEventsMax)") { result in
+                done(
+                    result.map { events in
+                        // The columns are file, position, type, server ID, end position and text.
+                        let own = events.rows.filter { $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.idleFirst }.map { $0[2] }
+                        // Without a transaction in this file, the write predates the start.
+                        return own.contains("Table_map") || !own.contains("Gtid")
+                    })
+            }
+        }
+    }
+}

@@ -1,0 +1,86 @@
+package import ClusterModel
+package import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import StatementGate
+
+/// Operations on the server's replica threads, which apply the node's journal.
+@LoopActor package struct ReplicaAdmin {
+    package struct Status {
+        package let isApplying: Bool
+        package let isReceiving: Bool
+        /// The error of the applier thread, or 0.
+        package let errorNumber: Int
+        /// The message of either thread's error. It may contain row data.
+        package let errorMessage: String?
+        let sourceUser: String?
+    }
+
+    let control: ControlConnection
+
+    /// Makes the server replicate from a loopback port.
+    ///
+    /// - Parameter position: replaces the server's own record of what it has applied, unless it is nil.
+    package func start(port: UInt16, user: String, password: String, position: Position?, done: @escaping LocalDatabase.Done<Void>) {
+        let source = """
+            CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=\(port), MASTER_USER='\(user)', MASTER_PASSWORD='\(password)', \
+            MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_SSL=0, MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_HEARTBEAT_PERIOD=5
+            """
+        let repair = position.map { ["SET GLOBAL gtid_slave_pos='\($0.gtid?.description ?? "")'"] } ?? []
+        // `init_slave` runs in the applier thread's session each time the thread starts.
+        control.queries(["STOP SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.forAppliers)'", "START SLAVE"], done: done)
+    }
+
+    package func status(_ done: @escaping LocalDatabase.Done<Status>) {
+        control.query("SHOW SLAVE STATUS") { result in
+            done(
+                result.map { status in
+                    Status(
+                        isApplying: status["Slave_SQL_Running"] == "Yes", isReceiving: status["Slave_IO_Running"] != "No",
+                        errorNumber: Int(status["Last_SQL_Errno"] ?? "") ?? 0,
+                        errorMessage: [status["Last_SQL_Error"], status["Last_IO_Error"]].compactMap { $0 }.first { !$0.isEmpty },
+                        sourceUser: status["Master_User"])
+                })
+        }
+    }
+
+    /// Starts the threads that have stopped.
+    package func resume() { control.query("START SLAVE") { _ in } }
+
+    package func stopApplying(done: @escaping LocalDatabase.Done<Void>) { control.queries(["STOP SLAVE SQL_THREAD"], done: done) }
+
+    package func skipOneTransaction(done: @escaping LocalDatabase.Done<Void>) {
+        control.queries(["STOP SLAVE", "SET GLOBAL sql_slave_skip_counter=1", "START SLAVE"], done: done)
+    }
+
+    package func setSkipsRowErrors(_ skips: Bool, done: @escaping LocalDatabase.Done<Void> = { _ in }) {
+        control.queries(["SET GLOBAL slave_exec_mode='\(skips ? "IDEMPOTENT" : "STRICT")'"], done: done)
+    }
+
+    /// - Parameter table: the database and the table, joined by a dot and unquoted.
+    package func isMemoryTable(_ table: String, done: @escaping @LoopActor (Bool) -> Void) {
+        let sql = "SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = "
+        control.query(sql + SQLText.literal(Array(table.utf8))) { done((try? $0.get().first) == "1") }
+    }
+
+    /// Durably records the position of a snapshot that the server has just been filled with.
+    package func setPosition(_ gtid: GTID, done: @escaping LocalDatabase.Done<Void>) {
+        // The binlog state comes first: after an unsynced commit it would wait up to a second for the server's next flush.
+        let statements = ["STOP SLAVE", "RESET MASTER", "SET GLOBAL gtid_binlog_state='\(gtid)'", "SET GLOBAL gtid_slave_pos='\(gtid)'"]
+        control.queries(statements + BinlogAdmin.flushes, done: done)
+    }
+
+    /// Ends replication for good, and makes the server durable enough to be a master's.
+    package func release(done: @escaping LocalDatabase.Done<Void>) {
+        let durability = RequiredSettings.durability(isMaster: true).map(\.statement)
+        control.queries(["STOP SLAVE", "RESET SLAVE ALL"] + durability + BinlogAdmin.flushes, done: done)
+    }
+
+    /// Stops the server from connecting to its source, if it logs in there as `user`.
+    package func disconnect(ifUserIs user: String, done: @escaping LocalDatabase.Done<Void>) {
+        status { result in
+            guard (try? result.get())?.sourceUser == user else { return done(result.map { _ in () }) }
+            control.queries(["STOP SLAVE IO_THREAD"], done: done)
+        }
+    }
+}

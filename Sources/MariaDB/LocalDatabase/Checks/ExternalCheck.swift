@@ -1,0 +1,48 @@
+package import ClusterModel
+package import EventLoop
+import MariaDBConnector
+import MariaDBServer
+
+/// Checks the settings and privileges of a server that the operator runs.
+@LoopActor package struct ExternalCheck {
+    private let control: ControlConnection
+    private let server: ServerSupport
+    private let role: Role
+
+    package init(_ database: LocalDatabase, _ server: ServerSupport, role: Role) {
+        (control, self.server, self.role) = (database.control, server, role)
+    }
+
+    /// Calls `done` with every problem and its remedy.
+    package func run(done: @escaping @LoopActor ([String]) -> Void) {
+        let required = RequiredSettings(isMaster: role == .master, isPrivate: false)
+        control.query("SELECT \(required.columns(.check))") { result in
+            let found: SmallResult
+            do { found = try result.get() } catch { return done(["its settings can't be read: \(error)"]) }
+            let problems = required.unmet(.check) { found[$0] }.map {
+                "\($0.variable) is \(found[$0.variable] ?? "NULL"): set \($0.variable)=\($0.option.value) in its [mariadbd] section and restart it"
+            }
+            checkPrivileges { done(problems + $0) }
+        }
+    }
+
+    /// The global privileges that the node's own statements need.
+    private var privileges: [String] {
+        var needed = ["SELECT", "RELOAD", "PROCESS", "SUPER", "REPLICATION SLAVE", "BINLOG MONITOR", "CONNECTION ADMIN", "READ_ONLY ADMIN"]
+        if !server.superIncludesAdministration { needed += ["BINLOG ADMIN", "REPLICATION MASTER ADMIN"] }
+        return needed + (role == .slave ? ["REPLICATION SLAVE ADMIN", "SLAVE MONITOR"] : [])
+    }
+
+    private func checkPrivileges(_ done: @escaping @LoopActor ([String]) -> Void) {
+        control.query("SHOW GRANTS") { result in
+            let found: SmallResult
+            do { found = try result.get() } catch { return done(["its grants can't be read: \(error)"]) }
+            let lists = found.rows.compactMap { $0.first ?? nil }.compactMap { grant in
+                grant.firstRange(of: " ON *.* ").map { grant[..<$0.lowerBound].trimmingPrefix("GRANT ") }
+            }
+            let granted = Set(lists.flatMap { $0.split(separator: ", ") }.map(String.init))
+            if granted.contains("ALL PRIVILEGES") { return done([]) }
+            done(privileges.filter { !granted.contains($0) }.map { "the node's account lacks \($0): GRANT \($0) ON *.* TO it" })
+        }
+    }
+}

@@ -1,0 +1,116 @@
+import ClusterModel
+package import EventLoop
+package import MariaDBConnector
+package import NodeLogging
+
+/// Finds the tables that the database cannot read.
+///
+/// It opens every table after each start of the database, and again after a client has met a damaged one. It rechecks the damaged
+/// tables until they are repaired or dropped. It reads one row of each table, so it does not find damage deep inside an InnoDB table
+/// before a client does.
+@LoopActor package final class TableCheck {
+    private struct Table {
+        /// Quoted and qualified.
+        let name: String
+        /// MyISAM and Aria tables record that they were not closed, and CHECK TABLE acts on that.
+        let isCheckable: Bool
+    }
+
+    private static let recheckMs = 2000
+    private static let rescanMs = 10_000
+    private static let namesShownMax = 3
+    /// Opening a MEMORY table logs a TRUNCATE, and other engines may reach other servers. A table without an engine has a damaged definition.
+    private static let tables = """
+        SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+        AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') \
+        AND (ENGINE IS NULL OR ENGINE IN ('InnoDB', 'MyISAM', 'Aria', 'ARCHIVE') OR ENGINE = 'CSV' AND TABLE_SCHEMA <> 'mysql')
+        """
+
+    private let connection: ControlConnection
+    private let log: NodeLog
+    private var target: DatabaseTarget?
+    /// Grows with each start of the database, so that the answers of an earlier one are ignored.
+    private var generation = 0
+    private var isRunning = false
+    private var isScanDue = false
+    private var hasScanned = false
+    private var isAfterCrash = false
+    private var lastRunMs = 0
+    private var damaged: [(table: Table, error: UInt32)] = []
+
+    package init(_ loop: EventLoop, log: NodeLog) { (connection, self.log) = (ControlConnection(loop), log) }
+
+    /// A sentence for `health`; nil if every table is readable.
+    package var problem: String? {
+        guard target != nil else { return nil }
+        guard hasScanned else { return "This node is still checking that its tables are readable." }
+        guard !damaged.isEmpty else { return nil }
+        let names = damaged.prefix(Self.namesShownMax).map { "\($0.table.name) (error \($0.error))" }.joined(separator: ", ")
+        let more = damaged.count > Self.namesShownMax ? " and \(damaged.count - Self.namesShownMax) more" : ""
+        return "This node's database cannot read \(names)\(more): run .rebuild on it, after .switchover if it is the master, or REPAIR TABLE."
+    }
+
+    /// Follows the database; nil means that it is down.
+    package func use(_ new: DatabaseTarget?, afterCrash: Bool = false) {
+        generation += 1
+        target = new
+        // A table that another session has locked is in use, and is passed over.
+        target?.setup.append("SET SESSION lock_wait_timeout=1")
+        (isRunning, isScanDue, hasScanned, isAfterCrash, damaged) = (false, true, false, afterCrash, [])
+        connection.use(nil)
+    }
+
+    /// A client's statement failed on a damaged table.
+    package func clientMetDamage() { (isScanDue, isAfterCrash) = (true, true) }
+
+    /// Starts the work that is due.
+    package func tick() {
+        guard let target, !isRunning else { return }
+        let idleMs = EventLoop.nowMs() - lastRunMs
+        let scans = isScanDue && (!hasScanned || idleMs >= (damaged.isEmpty ? 0 : Self.rescanMs))
+        guard scans || !isScanDue && !damaged.isEmpty && idleMs >= Self.recheckMs else { return }
+        isRunning = true
+        connection.use(target)
+        guard scans else { return check(damaged.map(\.table)[...], found: []) }
+        isScanDue = false
+        query(Self.tables) { [self] result in
+            guard case .success(let list) = result else { return finish(nil) }
+            let tables = list.rows.map { row in
+                Table(name: "\(Quoting.name(row[0] ?? "")).\(Quoting.name(row[1] ?? ""))", isCheckable: ["MyISAM", "Aria"].contains(row[2]))
+            }
+            check(tables[...], found: [])
+        }
+    }
+
+    private func check(_ tables: ArraySlice<Table>, found: [(table: Table, error: UInt32)]) {
+        guard let table = tables.first else { return finish(found) }
+        let next: @LoopActor (UInt32?) -> Void = { [self] error in check(tables.dropFirst(), found: found + (error.map { [(table, $0)] } ?? [])) }
+        // The index hint fails on a view, which would run a client's functions with the node's privileges.
+        query("SELECT 1 FROM \(table.name) USE INDEX () LIMIT 1") { [self] result in
+            if case .failure(let error) = result {
+                return error.lostConnection ? finish(nil) : next(error.isTableDamage ? error.number : nil)
+            }
+            guard table.isCheckable else { return next(nil) }
+            query("CHECK TABLE \(table.name) \(isAfterCrash ? "QUICK" : "FAST QUICK")") { result in
+                next((try? result.get())?.rows.last?.last == "Corrupt" ? DatabaseError.crashedTable : nil)
+            }
+        }
+    }
+
+    /// - Parameter found: nil if the run broke off; a scan then follows.
+    private func finish(_ found: [(table: Table, error: UInt32)]?) {
+        (isRunning, lastRunMs) = (false, EventLoop.nowMs())
+        connection.use(nil)
+        guard let found else { return isScanDue = true }
+        let known = Set(damaged.map(\.table.name))
+        for entry in found.lazy.filter({ !known.contains($0.table.name) }).prefix(Self.namesShownMax) {
+            log.record("a table is unreadable", ["table": entry.table.name, "error_number": "\(entry.error)"], as: .error)
+        }
+        (damaged, hasScanned) = (found, true)
+    }
+
+    private func query(_ sql: String, _ done: @escaping @LoopActor (Result<SmallResult, DatabaseError>) -> Void) {
+        let asked = generation
+        connection.query(sql) { [weak self] in if self?.generation == asked { done($0) } }
+    }
+}

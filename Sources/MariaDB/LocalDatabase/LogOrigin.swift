@@ -1,0 +1,63 @@
+import ClusterModel
+import DataDirectory
+package import EventLoop
+package import MariaDBConnector
+
+/// Records whether the database was empty when its log began.
+///
+/// Only then does a replay of the log rebuild the database. Otherwise the earlier data is a base that an empty slave must receive by
+/// snapshot. A database without the record, such as an adopted one or one of release 0.1.0, counts as having a base.
+@LoopActor package struct LogOrigin {
+    /// The contents of a database before its first logged transaction.
+    package enum Contents {
+        case nothing
+        /// Accounts, empty databases, plugins or time zone tables, but no application tables.
+        case settings
+        case tables
+    }
+
+    private static let foreign = "NOT IN ('mysql','information_schema','performance_schema','sys','ddbnode')"
+
+    private let control: ControlConnection
+    private let isPrivate: Bool
+    /// A private database has the file among its own, so that replacing its files removes the record.
+    private let path: String
+
+    init(_ control: ControlConnection, directory: String, isPrivate: Bool) {
+        (self.control, self.isPrivate) = (control, isPrivate)
+        path = directory + (isPrivate ? "/mariadb/ddbnode.log-origin" : "/external.log-origin")
+    }
+
+    /// Whether the log holds everything that the database has.
+    package var isComplete: Bool { (try? TextFile.read(path)) == "empty\n" }
+
+    /// Stores the finding durably.
+    package func record(_ contents: Contents) throws {
+        if isComplete != (contents == .nothing) { try TextFile.replace(path, with: contents == .nothing ? "empty\n" : "base\n") }
+    }
+
+    /// Examines a database that has logged nothing yet.
+    package func examine(_ done: @escaping @LoopActor (Result<Contents, DatabaseError>) -> Void) {
+        var settings = ["information_schema.SCHEMATA WHERE SCHEMA_NAME \(Self.foreign)"]
+        // A snapshot of an external server leaves the mysql database out.
+        if isPrivate {
+            settings += [
+                "mysql.global_priv WHERE User NOT IN ('root','mariadb.sys','PUBLIC','') AND LEFT(User, 8) <> 'ddbnode_'",
+                "mysql.time_zone", "mysql.plugin", "mysql.func", "mysql.servers",
+            ]
+        }
+        let hasTables = "EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA \(Self.foreign))"
+        let hasSettings = settings.map { "EXISTS (SELECT 1 FROM \($0))" }.joined(separator: " OR ")
+        control.query("SELECT \(hasTables) AS has_tables, \(hasSettings) AS has_settings") { result in
+            done(result.map { $0["has_tables"] == "1" ? .tables : $0["has_settings"] == "1" ? .settings : .nothing })
+        }
+    }
+
+    /// Logs one transaction that changes no data. It gives the base a position of this cluster, which a snapshot needs and by which
+    /// elections compare logs.
+    package func markBase(serverID: UInt32, _ done: @escaping @LoopActor (Result<Void, DatabaseError>) -> Void) {
+        // An adopted database may have been a replica, and its old position would be mistaken for one in this cluster's log.
+        let forgetSource = isPrivate ? ["RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos=@@GLOBAL.gtid_binlog_pos"] : []
+        control.queries(["SET GLOBAL server_id=\(serverID)", "FLUSH HOSTS"] + forgetSource, done: done)
+    }
+}

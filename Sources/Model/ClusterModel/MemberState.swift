@@ -1,0 +1,47 @@
+/// The state of a node, as `.nodes` shows it and as nodes report it to each other. The names are a released interface.
+package enum MemberState: Hashable, Sendable, CustomStringConvertible {
+    case serving, starting, stopping, removed, streaming, catchingUp, voting, away, unknown, joining, rejoining, takingOver, applyFailed
+    case takingSnapshot, needsSnapshot, refused, journalFailed, databaseDown, databaseFailed, databaseSilent, diskFull
+    /// A state of a later release.
+    case other(String)
+
+    private static let known: [MemberState] = [
+        .serving, .starting, .stopping, .removed, .streaming, .catchingUp, .voting, .away, .unknown, .joining, .rejoining, .takingOver,
+        .applyFailed, .takingSnapshot, .needsSnapshot, .refused, .journalFailed, .databaseDown, .databaseFailed, .databaseSilent, .diskFull,
+    ]
+    private static let byName: [String: MemberState] = Dictionary(uniqueKeysWithValues: known.map { ($0.description, $0) })
+
+    package init(name: String) { self = Self.byName[name] ?? .other(name) }
+
+    package var description: String {
+        switch self {
+        case .serving: "serving"
+        case .starting: "starting"
+        case .stopping: "stopping"
+        case .removed: "removed"
+        case .streaming: "streaming"
+        case .catchingUp: "catching-up"
+        case .voting: "voting"
+        case .away: "away"
+        case .unknown: "unknown"
+        case .joining: "joining"
+        case .rejoining: "rejoining"
+        case .takingOver: "taking-over"
+        case .applyFailed: "apply-failed"
+        case .takingSnapshot: "taking-snapshot"
+        case .needsSnapshot: "needs-snapshot"
+        case .refused: "refused"
+        case .journalFailed: "journal-failed"
+        case .databaseDown: "database-down"
+        case .databaseFailed: "database-failed"
+        case .databaseSilent: "database-silent"
+        case .diskFull: "disk-full"
+        case .other(let name): name
+        }
+    }
+
+    /// Whether the node is a slave that receives and applies the log.
+    package var isReplicating: Bool { self == .streaming || self == .catchingUp }
+    /// Whether the node does the work of its role.
+    package var isWorking: Bool { isReplicating || self == .serving || self == .voting }
+}

@@ -1,0 +1,28 @@
+/// The end of one result of a statement: a result set, or a statement without one. Every layer from the database to the client uses it.
+package struct ResultEnd: Equatable, Sendable {
+    /// The number of affected rows. Zero for a result set.
+    package var affected: UInt64
+    /// The first AUTO_INCREMENT value that the statement generated, or 0 if it generated none.
+    package var insertID: UInt64
+    package var warnings: UInt64
+    /// The flags that the database sent. Nil if the node made the reply itself.
+    package var status: ServerStatus?
+    /// The server's summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
+    package var info: [UInt8]
+    /// The position of the statement's commit. On its way to the client, a read gets the position that the node has applied.
+    package var position: Position?
+    /// The raw session tracking data of the server's packet.
+    package var session: [UInt8]
+    /// Whether the server reported a change of session state.
+    package var changedSession: Bool
+    /// Whether another result of the same request follows.
+    package var more: Bool
+
+    package init(
+        affected: UInt64 = 0, insertID: UInt64 = 0, warnings: UInt64 = 0, status: ServerStatus? = nil, info: [UInt8] = [],
+        position: Position? = nil, session: [UInt8] = [], changedSession: Bool = false, more: Bool = false
+    ) {
+        (self.affected, self.insertID, self.warnings, self.status, self.info) = (affected, insertID, warnings, status, info)
+        (self.position, self.session, self.changedSession, self.more) = (position, session, changedSession, more)
+    }
+}

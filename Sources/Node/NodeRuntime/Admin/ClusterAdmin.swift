@@ -1,0 +1,132 @@
+import AdminAPI
+import AdminService
+import ClusterModel
+import Consensus
+import ConsistencyCheck
+import DataDirectory
+import EventLoop
+import LocalDatabase
+import Master
+import Monitoring
+import NodeCore
+import NodeLogging
+import SessionRuntime
+import Slave
+import Telemetry
+
+/// Carries out every `AdminCommand`, and owns the operations that are in progress.
+@LoopActor final class ClusterAdmin: AdminHandler {
+    private(set) var switchover: Switchover? { didSet { node.clients.nodeChanged() } }
+    private(set) var promotion: ManualPromotion?
+    let pause: FailoverPause
+    private unowned let node: Node
+    /// The running verifications, by client number.
+    private var verifications: [UInt64: VerifyRun] = [:]
+
+    init(_ node: Node) { (self.node, pause) = (node, FailoverPause(node)) }
+
+    private var context: NodeContext { node.context }
+
+    var isChangingMaster: Bool { switchover != nil || promotion != nil }
+
+    func perform(_ command: AdminCommand, client: UInt64, done: @escaping Done) {
+        do throws(ReplyError) {
+            switch command {
+            case .status: done(.success(.status(node.reporter.status)))
+            case .nodes: done(.success(.nodes(node.roles.nodes(), replicas: node.clients.common.replicas.all)))
+            case .events:
+                done(.success(.table(AdminTable(["time", "event", "details"], AuditLog.node.last.map { [$0.time, $0.what, $0.details] }))))
+            case .digests: node.observer.digests.get { done(.success(.table(AdminTable(["node"] + DigestTable.columns, $0)))) }
+            case .sessions: node.observer.sessions.get { done(.success(.table(AdminTable(["node"] + SessionRow.columns, $0)))) }
+            case .verify(let scope): try verify(scope, client: client, done: done)
+            case .remove(let id): try remove(id, done: done)
+            case .rebuild: done(.success(try rebuild()))
+            case .promote(let force): try promote(force: force, done: done)
+            case .switchover(let id): switchOver(to: id, done: done)
+            case .pause: pause.setOnAllNodes(true, done: done)
+            case .resume: pause.setOnAllNodes(false, done: done)
+            case .reload: done(.success(try process.reload()))
+            case .restart:
+                try process.restart()
+                done(.success(.restartBegun))
+            case .shutdown:
+                done(.success(.shutdownBegun))
+                node.process?.shutDown()
+            }
+        } catch {
+            done(.failure(error))
+        }
+    }
+
+    func cancel(client: UInt64) { if let run = verifications.removeValue(forKey: client) { node.verifier.cancel(run) } }
+
+    private var process: any NodeProcess {
+        get throws(ReplyError) {
+            guard let process = node.process else { throw .starting }
+            return process
+        }
+    }
+
+    private func verify(_ scope: VerifyScope, client: UInt64, done: @escaping Done) throws(ReplyError) {
+        let run = node.verifier.begin(scope) { [self] outcome in
+            verifications[client] = nil
+            done(outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columns, outcome.rows, at: outcome.position))))
+        }
+        guard let run else { throw ReplyError(.verifyRunning, "this node is verifying already; .status tells how far it is") }
+        verifications[client] = run
+    }
+
+    private func remove(_ id: NodeID, done: @escaping Done) throws(ReplyError) {
+        switch node.roles.current {
+        case .master(let master): master.remove(id) { done($0.map { .removed(id, $0.address) }) }
+        case .slave, .witness: throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.masterWords)")
+        case .none: throw .starting
+        }
+    }
+
+    private func rebuild() throws(ReplyError) -> AdminResult {
+        switch node.roles.current {
+        case .slave(let slave):
+            try slave.rebuilding.order()
+            return .rebuildBegun(from: context.applied.value)
+        case .witness: throw ReplyError(.badRequest, "a witness has no database that could be rebuilt")
+        case .master where node.roles.isMaster:
+            throw ReplyError(.badRequest, "this node is master, and the others are rebuilt from it: run .switchover first, then .rebuild here")
+        case .master, .none: throw ReplyError(.notReady, "this node is starting, or was just elected; .status tells more")
+        }
+    }
+
+    private func promote(force: Bool, done: @escaping Done) throws(ReplyError) {
+        if node.roles.isMaster { throw ReplyError(.badRequest, "this node is master already") }
+        guard context.database.isPrivate else { throw ReplyError(.badRequest, "a node with an external database can't be made master") }
+        guard promotion == nil else { throw ReplyError(.notReady, "this node is being made master already") }
+        promotion = ManualPromotion(node, force: force) { [self] result in
+            promotion = nil
+            done(result)
+        }
+        promotion?.begin()
+    }
+
+    func switchOver(to id: NodeID?, done: @escaping Done) {
+        let target: Member
+        do throws(ReplyError) { target = try switchoverTarget(id) } catch { return done(.failure(error)) }
+        switchover = Switchover(node, to: target) { [self] result in
+            switchover = nil
+            done(result)
+        }
+        switchover?.begin()
+    }
+
+    private func switchoverTarget(_ id: NodeID?) throws(ReplyError) -> Member {
+        guard let master = node.roles.current.master, node.roles.isMaster else {
+            let whereabouts = node.masterAddress.map { "it is at \($0)" } ?? node.reporter.noMasterReason
+            throw ReplyError(.notMaster, "only the master can switch over to another node; \(whereabouts)")
+        }
+        guard switchover == nil else { throw ReplyError(.notReady, "the master is being changed already") }
+        guard context.database.isPrivate else { throw ReplyError(.badRequest, "a master with an external database can't be changed by the node") }
+        guard context.membership.configuration.voters.count > 1 else {
+            throw ReplyError(.unknownNode, "there is no other voting node; .nodes lists them")
+        }
+        return try master.successor(id)
+    }
+}

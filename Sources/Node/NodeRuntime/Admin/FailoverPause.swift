@@ -1,0 +1,54 @@
+import AdminAPI
+import AdminService
+import ClusterModel
+import DataDirectory
+import EventLoop
+import Monitoring
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+import SystemIO
+
+/// Implements `.pause` and `.resume`. A pause only keeps nodes from standing for election, so no write is lost if nodes disagree about it.
+@LoopActor final class FailoverPause {
+    private unowned let node: Node
+    /// Nil if the pause began before this process did.
+    private var sinceMs: Int?
+
+    init(_ node: Node) { self.node = node }
+
+    private var context: NodeContext { node.context }
+
+    var isPaused: Bool { context.directory.state.pausedFor != nil }
+
+    func setOnAllNodes(_ pauses: Bool, done: @escaping AdminHandler.Done) {
+        let leader = node.elections.leader
+        if pauses, leader == nil { return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.reporter.noMasterReason)"))) }
+        node.observer.askAll(.pause(pauses ? leader : nil)) { answers in
+            let missed = answers.filter { $0.rows == nil }.map { "node \($0.node)" }.joined(separator: ", ")
+            guard !missed.isEmpty else { return done(.success(.failoverPaused(pauses))) }
+            let state = "failover is \(pauses ? "paused" : "resumed") on all but \(missed)"
+            done(.failure(ReplyError(.notReady, "\(state), which did not confirm it; a node that comes back goes by its master")))
+        }
+    }
+
+    /// Stores the master that failover is paused for, or nil to resume. Returns false if that fails.
+    @discardableResult func store(pausedFor master: NodeID?) -> Bool {
+        let wasPaused = isPaused
+        do throws(SystemError) { try context.directory.keep(pausedFor: master) } catch {
+            context.log.error("whether failover is paused can't be stored", ["error": "\(error)"])
+            return false
+        }
+        if isPaused, !wasPaused {
+            sinceMs = EventLoop.nowMs()
+            context.log.record("failover is paused")
+        } else if wasPaused, !isPaused {
+            context.log.record("failover is resumed", ["after_ms": sinceMs.take().map { "\(EventLoop.nowMs() - $0)" } ?? "-"])
+        }
+        return true
+    }
+
+    /// An operator may change the master during a pause.
+    func masterChanged(to master: NodeID) { if isPaused { store(pausedFor: master) } }
+}

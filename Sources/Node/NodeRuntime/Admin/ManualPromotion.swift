@@ -1,0 +1,149 @@
+import AdminAPI
+import AdminService
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+import Slave
+import SystemIO
+
+/// Implements `.promote`: asks the other members for their state, and does what `Configuration.promotion` decides.
+///
+///     asking ──a majority answers──────────────────────────────────► election ──► serving
+///        ├────no majority, but those that vote have every write────► leading ───► serving
+///        ├────forced───────────────────────────────────────────────► leading ───► serving
+///        └────otherwise────────────────────────────────────────────► refused
+@LoopActor final class ManualPromotion {
+    private static let tickMs = 10
+    private static let takeoverMsMax = 60_000
+    private static let logUnknown = ReplyError(.notReady, "this node's log is not known yet; try again")
+
+    let isForced: Bool
+    /// Whether the others have answered. This node may then stand even if it would not by itself.
+    private(set) var isDeciding = false
+    private unowned let node: Node
+    private var done: AdminHandler.Done?
+    private var standings: [PeerStanding] = []
+    private var dueMs = 0
+    private var absent: AdminResult.AbsentVoters?
+
+    init(_ node: Node, force: Bool, done: @escaping AdminHandler.Done) {
+        (self.node, isForced) = (node, force)
+        self.done = done
+    }
+
+    private var context: NodeContext { node.context }
+    private var elections: ElectionDriver { node.elections }
+    private var configuration: Configuration { context.membership.configuration }
+    private var logEnd: Position? { node.roles.current.slave?.replica.logEnd }
+    private var logEndText: String { logEnd?.description ?? "-" }
+
+    func begin() {
+        let others = node.members.others
+        guard !others.isEmpty else { return decide() }
+        var left = others.count
+        for other in others {
+            elections.ask(other.id, .standing) { [self] replies in
+                if let standing = replies?.standing { standings.append(standing) }
+                left -= 1
+                if left == 0 { decide() }
+            }
+        }
+    }
+
+    private func decide() {
+        isDeciding = true
+        // The new epoch must be later than any that a reachable node knows.
+        for standing in standings { elections.saw(standing.epoch) }
+        let copies = context.settings.replication.acks.copies(voters: configuration.holders.count)
+        switch configuration.promotion(of: context.id, node.roles.standing, epoch: elections.epoch, standings, copies: copies, isForced: isForced) {
+        case .stand: if elections.stand() { waitUntilServing() } else { finish(.failure(Self.logUnknown)) }
+        case .lead(let reached, isSafe: true):
+            // The answers hold only once those nodes have voted, because they may have found a master since.
+            guard elections.stand() else { return finish(.failure(Self.logUnknown)) }
+            dueMs = EventLoop.nowMs() + elections.electionTimeoutMs
+            countVotes(reached, copies)
+        case .lead(let reached, isSafe: false): lead(reached, isSafe: false)
+        case .refused(let refusal): finish(.failure(error(for: refusal)))
+        }
+    }
+
+    private func countVotes(_ reached: Set<NodeID>, _ copies: Int) {
+        if elections.isLeader { return waitUntilServing() }
+        if configuration.holdAll(elections.votes, copies: copies) { return lead(reached, isSafe: true) }
+        guard EventLoop.nowMs() < dueMs else {
+            return isForced ? lead(reached, isSafe: false) : finish(.failure(error(for: .tooFew(reached: max(1, elections.votes.count)))))
+        }
+        context.loop.after(milliseconds: Self.tickMs) { [self] in countVotes(reached, copies) }
+    }
+
+    /// Leads without the unreachable voters. They become learners, and vote again once they have caught up.
+    private func lead(_ reached: Set<NodeID>, isSafe: Bool) {
+        let away = configuration.voters.filter { !reached.contains($0) }
+        let members = configuration.members.map { away.contains($0.id) ? $0.becoming(.learner) : $0 }
+        let stamp = ConfigurationStamp(epoch: elections.epoch.next, version: configuration.stamp.version + 1)
+        do throws(SystemError) {
+            try node.members.store(context.membership.list.with(Configuration(stamp: stamp, members: members), isForced: !away.isEmpty))
+        } catch {
+            return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
+        }
+        let (list, lost) = (away.map { "\($0)" }.joined(separator: ","), isSafe ? "nothing" : "what was acknowledged beyond it, if anything")
+        context.log.record("made master by an operator without the others", ["without": list, "keeps": logEndText, "lost": lost], as: .warning)
+        absent = AdminResult.AbsentVoters(away, logEnd: logEnd, mayHaveLostWrites: !isSafe)
+        elections.leadByForce()
+        waitUntilServing()
+    }
+
+    private func waitUntilServing() {
+        dueMs = EventLoop.nowMs() + (absent == nil ? 2 * elections.electionTimeoutMs : Self.takeoverMsMax)
+        tick()
+    }
+
+    private func tick() {
+        if node.roles.isMaster { return finish(.success(.promoted(context.id, elections.epoch, without: absent))) }
+        guard elections.isLeader || EventLoop.nowMs() < dueMs else {
+            let reason = "too few of the others agreed: they follow a master, or hold more"
+            return finish(.failure(ReplyError(.noQuorum, "this node is not master: \(reason); .status tells more")))
+        }
+        if elections.isLeader { dueMs = max(dueMs, EventLoop.nowMs() + 1000) }
+        context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+    }
+
+    private func finish(_ result: Result<AdminResult, ReplyError>) { done.take()?(result) }
+
+    // MARK: Refusals
+
+    private func error(for refusal: Promotion.Refusal) -> ReplyError {
+        switch refusal {
+        case .unfit:
+            ReplyError(.notReady, "this node can't be master now: it does not vote, or its database or log is not there yet; .status tells more")
+        case .led(let leader):
+            ReplyError(.badRequest, "node \(leader) is master and within reach: say .switchover \(context.id) there, which loses nothing")
+        case .behind(let best, let theirs):
+            ReplyError(.notReady, "node \(best) has more than this one (\(theirs), here \(logEndText)): say .promote there")
+        case .short: ReplyError(.notReady, lostLogMessage)
+        case .tooFew(let reached):
+            ReplyError(
+                .noQuorum,
+                """
+                only \(reached) of \(configuration.voters.count) voting nodes are within reach, so the others may hold acknowledged writes that \
+                this node does not: it has what there is up to \(logEndText). Bring one of them back. Only if they are lost for good, say \
+                .promote force: what was acknowledged beyond that is lost
+                """)
+        }
+    }
+
+    /// Explains why the reachable nodes lack acknowledged writes.
+    private var lostLogMessage: String {
+        if let own = node.roles.standing, !own.isShort, let other = configuration.lacking(own, standings) {
+            return "node \(other) lost a part of its log, and acknowledged more than this node has: bring back a node that has it,"
+                + " or say .promote force: what was acknowledged beyond \(logEndText) is lost"
+        }
+        return node.roles.current.slave?.shortLog.health ?? "a part of this node's log is lost"
+    }
+}

@@ -1,0 +1,83 @@
+import AdminAPI
+import AdminService
+import ClusterModel
+import Consensus
+import EventLoop
+import LocalDatabase
+import Master
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerTransport
+import SessionRuntime
+
+/// Implements `.switchover` on the master. New writes wait for as long as it exists.
+///
+///     draining ──no write runs, and the target has the whole log──► handing over ──the target is elected──► done
+///         └────────────────────────── timeout ───────────────────────────┴──► failed: writes continue here
+@LoopActor final class Switchover {
+    private static let tickMs = 5
+    private static let connectionsListedMax = 5
+    /// A transaction that has only read is ended once it has been idle this long. Many clients leave one open.
+    private static let idleReaderMs = 1000
+
+    private unowned let node: Node
+    private let target: Member
+    private let beganMs = EventLoop.nowMs()
+    private let timeoutMs: Int
+    private var done: AdminHandler.Done?
+    private var hasHandedOver = false
+    /// The database connections whose work a change of master would break off, as of the last check.
+    private var active: [UInt] = []
+
+    init(_ node: Node, to target: Member, done: @escaping AdminHandler.Done) {
+        (self.node, self.target) = (node, target)
+        self.done = done
+        // Statements wait for `failover.clientWaitMs`. The other half of that time is left for the new master's takeover.
+        timeoutMs = max(500, node.context.settings.failover.clientWaitMs / 2)
+    }
+
+    private var elapsedMs: Int { EventLoop.nowMs() - beganMs }
+
+    func begin() {
+        node.context.log.record("changing the master", ["to": "\(target.id)@\(target.address)"])
+        tick()
+    }
+
+    private func tick() {
+        guard done != nil else { return }
+        guard elapsedMs < timeoutMs else { return timedOut() }
+        if let trouble = node.roles.current.master?.applyTrouble(of: target.id) { return finish(.failure(MasterRole.unfit(target.id, trouble))) }
+        // The client loops learn that writes must wait before they answer this.
+        node.clients.findOpen(endingReadersAfterMs: min(Self.idleReaderMs, timeoutMs / 2)) { [self] found in
+            guard done != nil else { return }
+            active = found
+            if !hasHandedOver, active.isEmpty, node.roles.current.master?.hasEverything(target.id) == true {
+                hasHandedOver = true
+                node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.trouble?.words)
+            }
+            node.context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+        }
+    }
+
+    private func timedOut() {
+        let listed = active.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }.joined(separator: ", ")
+        let reason =
+            active.isEmpty
+            ? "node \(target.id) \(hasHandedOver ? "was not elected" : "did not catch up")"
+            : "\(active.count) transactions or writes stayed open on this master, on database connections \(listed): "
+                + "end them, or KILL their connections, and try again"
+        finish(.failure(ReplyError(.notReady, "the master was not changed: after \(elapsedMs) ms \(reason)")))
+    }
+
+    func leaderChanged(to leader: NodeID?) {
+        guard let leader, hasHandedOver, leader != node.context.id else { return }
+        guard leader == target.id else { return finish(.failure(ReplyError(.notReady, "node \(leader) became master instead of node \(target.id)"))) }
+        finish(.success(.switchedOver(to: leader, target.address, tookMs: elapsedMs)))
+    }
+
+    private func finish(_ result: Result<AdminResult, ReplyError>) {
+        if case .failure(let error) = result { node.context.log.warning("the master was not changed", ["why": error.text]) }
+        done.take()?(result)
+    }
+}

@@ -1,0 +1,220 @@
+import AdminAPI
+import Authentication
+import ClusterModel
+import Consensus
+import ConsistencyCheck
+import DataDirectory
+import EventLoop
+import LocalDatabase
+import Master
+import Monitoring
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerTransport
+import Replication
+import ReplicationLog
+import SessionRuntime
+import Slave
+import Snapshots
+import StatementGate
+import Telemetry
+
+/// Describes the node: to its sessions (`facts`), to operators (`status`, `health`) and to monitoring (`report`).
+@LoopActor final class NodeReporter {
+    /// The addresses at which drivers and browsers reach the node. The process sets them once it listens.
+    var mysqlAddress: NodeAddress?, httpAddress: NodeAddress?
+    /// The values that clients see for server variables such as `socket` and `port`.
+    var endpoints = EndpointVariables()
+    /// A message for `health`, if an HTTP address is bound and not served.
+    var httpProblem: String?
+    private unowned let node: Node
+    private let context: NodeContext
+    private let startedMs = EventLoop.nowMs()
+
+    init(_ node: Node) { (self.node, context) = (node, node.context) }
+
+    private var settings: NodeSettings { context.settings }
+    private var roles: RoleController { node.roles }
+    private var configuration: Configuration { context.membership.configuration }
+    private var isPaused: Bool { node.admin.pause.isPaused }
+    private var failsOver: Bool { context.electsByItself && !isPaused }
+
+    var servesReads: Bool { node.database.isServing && context.probe.trouble == nil }
+
+    var noMasterReason: String {
+        roles.current.master?.takeover?.cause.map { "there is no master now: this node was elected, and can't serve, since \($0)" }
+            ?? "there is no master now; .status tells more"
+    }
+
+    // MARK: Sessions
+
+    var facts: NodeFacts {
+        var facts = NodeFacts(settings, id: context.id, uuid: context.directory.state.uuid, address: context.address)
+        (facts.role, facts.reportedRole, facts.roleChanges) = (roles.current.statementRole, roles.reportedRole, roles.changes)
+        // A master that steps down still answers its waiting requests when the election is in the next epoch already.
+        facts.epoch = roles.current.master?.epoch ?? elections.epoch
+        (facts.masterAddress, facts.servesReads, facts.noMasterWords) = (roles.masterAddress, servesReads, noMasterReason)
+        (facts.notReady, facts.wasReady, facts.writeRefusal) = (node.notReady, node.database.wasReady, roles.current.active?.writeRefusal)
+        facts.dataRefusal = context.isWitness ? node.witnessRefusal : node.members.removalError
+        (facts.holdsWrites, facts.isStopping, facts.isDatabaseUp) = (node.admin.switchover != nil, context.isStopping, context.database.isUp)
+        (facts.configuration, facts.removed) = (configuration, context.membership.removed.map(\.id))
+        (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.applied.term, node.database.version, endpoints)
+        return facts
+    }
+
+    // MARK: Status
+
+    var status: [StatusField] {
+        let members = configuration.members.map { "\($0.id)=\($0.kind.word)" }.joined(separator: " ")
+        let identity = [
+            StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
+            StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name), StatusField("address", context.address),
+            StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
+            StatusField("master", node.masterWords), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
+            StatusField("protocol", ProtocolVersion.newest.number),
+            StatusField("protocol.cluster", value: clusterVersion.map { .number(Int($0.number)) } ?? .text("-")),
+        ]
+        let database = [
+            StatusField("database", context.isWitness ? "none" : context.database.isUp ? "up" : "down"),
+            StatusField("database.mode", settings.database.mode.rawValue), StatusField("database.version", node.database.version),
+            StatusField("database.corrections", node.database.watch.corrections), StatusField("members", members.isEmpty ? "-" : members),
+            StatusField("failover", failoverDescription), StatusField("uptime_ms", EventLoop.nowMs() - startedMs),
+        ]
+        let (pool, tls) = (clients.common.poolUsage, settings.tls.clients.rawValue)
+        let access = [
+            StatusField("tls", context.certificateDays.map { "\(tls), the node's certificate ends in \($0) days" } ?? tls),
+            StatusField("authentication", authenticationDescription), StatusField("guessing", clients.logins.words),
+            StatusField("clients", clients.common.slots.count), StatusField("clients.max", settings.limits.connectionsMax),
+            StatusField("pool.in_use", pool.inUse), StatusField("pool.idle", pool.idle), StatusField("pool.waiting", pool.waiting),
+            StatusField("pool.max", settings.pool.connectionsMax), StatusField("health", value: .health(health)),
+        ]
+        return [identity, database, roles.current.active?.statusFields ?? [], node.verifier.statusFields, access].flatMap { $0 }
+    }
+
+    /// Nil if this node has no link to a master.
+    private var clusterVersion: ProtocolVersion? {
+        if let master = roles.current.master { return master.clusterVersion }
+        guard let link = roles.leaderLink, link.isJoined else { return nil }
+        return link.masterProfile?.clusterVersion ?? .initial
+    }
+
+    private var failoverDescription: String {
+        let (voters, holders) = (configuration.voters.count, configuration.holders.count)
+        if isPaused { return "paused: no other node takes over by itself until .resume" }
+        if context.electsByItself { return "automatic: \(configuration.majority) of \(voters) nodes must be within reach of each other" }
+        if settings.failover.mode == .manual { return "by hand (failover.mode is manual): say .promote on the node that is to be master" }
+        if !context.database.isPrivate { return "by hand: the database is external" }
+        if voters < 2 { return "none: there is one voting node" }
+        guard voters > 2 else {
+            return "by hand: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
+                + "add a third node or a witness, or run .promote"
+        }
+        return "by hand: with replication.acks for \(settings.replication.acks.copies(voters: holders)) of \(holders) nodes an elected master "
+            + "may lack acknowledged writes; raise it, or set failover.mayLoseWrites"
+    }
+
+    private var authenticationDescription: String {
+        guard settings.authentication == .none, !context.isWitness else {
+            let seesAddresses = context.isWitness || context.database.server?.hearsOfClients ?? true
+            return seesAddresses
+                ? settings.authentication.rawValue : "accounts, matched as if every client came from this node: see proxy_protocol_networks"
+        }
+        return context.database.isPrivate
+            ? "none: whoever reaches this port runs SQL, as an account without rights over the server"
+            : "none: whoever reaches this port runs SQL as the node's own account of the external database, limited only by the statement gate"
+    }
+
+    // MARK: Health
+
+    var health: Health {
+        if let removal = node.members.removalError { return .problem("Not serving: \(removal.text).") }
+        let (own, role) = (problems, roleHealth)
+        let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }
+        return all.isEmpty ? role : .problem(all.joined(separator: " "))
+    }
+
+    /// The problems of this node alone, which it reports to its master.
+    var ownProblem: String? {
+        let all = problems + [roles.current.slave?.shortLogWords].compactMap { $0 }
+        return all.isEmpty ? nil : all.joined(separator: " ")
+    }
+
+    /// The problems that do not depend on the node's role, each in whole sentences.
+    private var problems: [String] {
+        let cluster: [String?] = [node.members.problem, clients.common.shortageWords, node.database.watch.problem, roles.search.problem]
+        let services: [String?] = [
+            node.verifier.words, context.certificateWords, AuditLog.node.trouble, AuditLog.slow.trouble, node.observer.trouble, httpProblem,
+        ]
+        let rest: [String?] = [diskWarning, isPaused ? "Automatic failover is paused: say .resume." : nil]
+        return (cluster + services + node.database.problems + rest).compactMap { $0 }
+    }
+
+    /// A disk that is full already is reported by `roleHealth`.
+    private var diskWarning: String? {
+        guard let space = context.probe.space, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.trouble == nil else {
+            return nil
+        }
+        return "The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: make room before writes stop."
+    }
+
+    private var roleHealth: Health {
+        if let trouble = context.probe.trouble {
+            guard roles.isMaster else { return .problem("This node can't do its work: \(trouble.words).") }
+            let next =
+                failsOver
+                ? "It hands over to a slave that has everything and whose database works; .nodes tells their states."
+                : "No other node takes over by itself here: see what holds the database up, and restart it."
+            return .problem("This master can't do its work: \(trouble.words). \(next)")
+        }
+        guard let notReady = node.notReady else { return roles.current.active?.health ?? .problem("Starting.") }
+        // The role may know what the node is waiting for.
+        let detail = !roles.isMaster || context.commitsWait ? roles.current.active?.health.text : nil
+        return .problem(["Not serving: \(notReady.text).", detail].compactMap { $0 }.joined(separator: " "))
+    }
+}
+
+extension NodeReporter: ObservedNode {
+    var clients: ClientLoops { node.clients }
+    var elections: ElectionDriver { node.elections }
+    var differs: Bool { node.verifier.words != nil }
+    var journal: JournalIndex? { roles.current.slave?.journal.index }
+    var redundancy: Redundancy? { roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil }
+    func keep(pausedFor master: NodeID?) -> Bool { node.admin.pause.store(pausedFor: master) }
+
+    var report: NodeReport {
+        let (own, isRemoved, probe) = (roles.nodes().first { $0.id == context.id }, context.directory.state.isRemoved, context.probe)
+        let scheme = settings.tls.clients == .require ? "https" : "http"
+        var report = NodeReport()
+        (report.id, report.epoch, report.role) = (Int(context.id.rawValue), Int(clamping: elections.epoch.rawValue), roles.reportedRole)
+        report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.trouble?.state ?? own?.state ?? .starting
+        (report.health, report.troubles, report.progress) = (health.text, ownProblem ?? "", progress)
+        (report.applied, report.clients) = ("\(context.applied.value)", clients.common.slots.count)
+        (report.mysql, report.http) = (mysqlAddress.map(reachable) ?? "", httpAddress.map { "\(scheme)://\(reachable($0))/" } ?? "")
+        (report.isDatabaseWell, report.silentMs) = (context.database.isUp && probe.trouble == nil, probe.silentMs)
+        report.isServing = node.database.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseWell)
+        report.takesWrites = roles.isMaster && report.isServing && roles.current.active?.writeRefusal == nil
+        (report.isPaused, report.failsOver, report.hearsMaster) = (isPaused, failsOver, roles.leaderLink?.hearsMaster ?? false)
+        if let master = roles.current.master, let redundancy {
+            report.tolerated = failsOver ? redundancy.tolerated(in: configuration, copies: master.gate.copies, inSync: master.inSync.counted) : 0
+        }
+        if let slave = roles.current.slave, report.isServing {
+            report.isSynchronous = report.hearsMaster && slave.isSynchronous
+            (report.lagMs, report.lagBytes) = report.hearsMaster ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
+        }
+        return report
+    }
+
+    /// Replaces a wildcard host by the node's advertised one.
+    private func reachable(_ address: NodeAddress) -> String {
+        NodeAddress(host: address.isWildcard ? NodeAddress(context.address)?.host ?? address.host : address.host, port: address.port).description
+    }
+
+    private var progress: String {
+        let all = [
+            roles.current.slave?.snapshot.words.map { "Taking a snapshot: \($0)." }, node.snapshots.progress.map { "Giving a snapshot: \($0)." },
+            node.verifier.progress.map { "Verifying: \($0)." },
+        ]
+        return all.compactMap { $0 }.joined(separator: " ")
+    }
+}

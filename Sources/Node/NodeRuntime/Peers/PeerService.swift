@@ -1,0 +1,76 @@
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+import SessionRuntime
+import SystemIO
+import TextFrontEnd
+
+/// Takes over the connections that other nodes open to the node's port, and owns those that carry peer requests.
+@LoopActor final class PeerService: NodeArrivals {
+    private static let connectionsMax = 64
+    private static let killTimeoutMs = 3000
+
+    /// The connections whose peer has not authenticated yet.
+    let unauthenticated: Doorstep
+    private unowned let node: Node
+    private var servers: [ObjectIdentifier: PeerServer] = [:]
+
+    init(_ node: Node) { (self.node, unauthenticated) = (node, Doorstep(node.context.loop, milliseconds: Doorstep.proofMs)) }
+
+    private var context: NodeContext { node.context }
+
+    func linkArrived(_ connection: Connection, version: Int, rest: [UInt8]) {
+        guard let channel = adopt(connection) else { return }
+        guard version == 1, let role = node.roles.current.active, !context.isStopping else {
+            context.log.warning("a node asked for a link that can't be made", ["version": "\(version)"])
+            return channel.close()
+        }
+        role.linkArrived(channel, rest: rest)
+    }
+
+    func peerArrived(_ connection: Connection, version: Int, rest: [UInt8]) {
+        guard let channel = adopt(connection) else { return }
+        guard version == PeerRequest.version, !context.isStopping, servers.values.count(where: \.hasGreeted) < Self.connectionsMax else {
+            context.log.warning("a peer connection was refused", ["version": "\(version)"])
+            return channel.close()
+        }
+        do {
+            let server = try PeerServer(node, channel)
+            servers[ObjectIdentifier(server)] = server
+            channel.handOver(to: server)
+            server.begin(rest: rest)
+        } catch {
+            context.log.error("a peer could not be answered", ["error": "\(error)"])
+            channel.close()
+        }
+    }
+
+    /// Returns nil, and closes the connection, if the loop cannot watch it.
+    private func adopt(_ connection: Connection) -> Channel? {
+        let channel = Channel(context.loop, connection)
+        do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return nil }
+        return channel
+    }
+
+    func ended(_ server: PeerServer) {
+        unauthenticated.leave(server)
+        servers[ObjectIdentifier(server)] = nil
+    }
+
+    func closeAll() { for server in servers.values { server.close() } }
+
+    /// Kills a session on the node that its client is connected to.
+    func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
+        guard let target = NodeID(rawValue: kill.node), target != context.id, let member = context.membership.configuration.member(target) else {
+            return node.clients.perform(kill, done: done)
+        }
+        PeerLine(context, target, node.elections.address(of: member).description).askOnce(.kill(kill), milliseconds: Self.killTimeoutMs) {
+            done(SessionKill.Outcome(rows: $0))
+        }
+    }
+}

@@ -1,0 +1,314 @@
+import AdminAPI
+import Authentication
+import CSystem
+package import ClusterModel
+import DataDirectory
+import Dispatch
+import EventLoop
+import Glibc
+import Logging
+import Monitoring
+package import NodeConfig
+import NodeCore
+import NodeLogging
+import SessionRuntime
+import StatementGate
+import SystemIO
+import TextFrontEnd
+
+/// How a process that ran a node ends.
+private enum ExitCode {
+    static let stopped: Int32 = 0
+    static let failed: Int32 = 1
+    static let usage: Int32 = 2
+}
+
+/// Runs a node until it is told to stop, then ends the process.
+///
+/// `reload` reads the settings again, for SIGHUP; nil where there is no file. `interrupted` hears of Ctrl-C first, and says whether that was meant for
+/// something else than the node. `ready` is called once, from the loop, when clients can be served.
+package func runNode(
+    _ settings: NodeSettings, reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
+    interrupted: @escaping @Sendable () -> Bool = { false },
+    ready: @escaping @Sendable (NodePlace) -> Void
+) -> Never {
+    Restart.prepare()
+    let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
+    for warning in settings.warnings + settings.database.unsupportedOptions { log.warning(warning) }
+    // A core file would hold the cluster's secret, and what logs clients in.
+    var noCore = rlimit(rlim_cur: 0, rlim_max: 0)
+    if settings.authentication == .accounts || settings.cluster.secret != nil { setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore) }
+    let descriptors = ddb_raise_descriptor_limit()
+    if descriptors >= 0, descriptors < Int64(settings.limits.connectionsMax + settings.pool.connectionsMax + 64) {
+        log.warning("fewer descriptors may be open than limits.connectionsMax asks for; raise the open-files limit", ["limit": "\(descriptors)"])
+    }
+    LoopActor.queue.async {
+        LoopActor.assumeIsolated { RunningProcess.begin(settings, log, reload, interrupted, ready) }
+    }
+    dispatchMain()
+}
+
+/// The process around a node: its listener, its signals, its end.
+@LoopActor private final class RunningProcess: NodeProcess {
+    private static var current: RunningProcess?
+    /// A slave or witness that was told no port looks through these, after the master's default.
+    private static let slavePorts: ClosedRange<UInt16> = 7002...7999
+    private static let slowLogBytesMax = 64 << 20
+    /// For the answer to who asked for a restart.
+    private static let lastAnswerMs = 50
+
+    private let loop: EventLoop
+    private let log: NodeLog
+    private let node: Node
+    private let listener: Listener
+    /// In the data folder, for whoever looks after the node.
+    private var operators: Listener?
+    private let mysql, http: FrontListeners
+    private let signals = Signals()
+    private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
+    private var ready: (@Sendable (NodePlace) -> Void)?
+    private var exitCode = ExitCode.stopped
+    private var isRestarting = false
+
+    static func begin(
+        _ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
+        _ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodePlace) -> Void
+    ) {
+        do {
+            let process = try RunningProcess(try SharedSecret.provide(settings, log: log), log, reload)
+            current = process
+            process.run(interrupted, ready)
+        } catch {
+            let words = (error as? StartProblem)?.words ?? (error as? SharedSecret.Problem)?.words ?? "\(error)"
+            LogWriter.standardError.write("ddbnode: \(words)\n")
+            end((error as? StartProblem)?.code ?? ExitCode.failed)
+        }
+    }
+
+    private struct StartProblem: Error {
+        let words: String
+        let code: Int32
+    }
+
+    /// What a listener hands its sockets to, once there is a node.
+    @LoopActor private final class Door {
+        weak var node: Node?
+    }
+
+    private init(_ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?) throws {
+        loop = try LoopActor.makeLoop()
+        self.log = log
+        readSettings = reload
+        let threads = try ClientThreads(settings)
+        let door = Door()
+        let (listener, directory, host) = try Self.claim(loop, settings, log, door)
+        self.listener = listener
+        let address = settings.advertise ?? NodeAddress(host: host, port: listener.port)
+        do throws(StoredProblem) {
+            node = try Node(loop, threads, settings, directory, address: address.description, log: log)
+        } catch {
+            // Trying again does not make a wrong list a right one.
+            throw StartProblem(words: error.description, code: error.isSystem ? ExitCode.failed : ExitCode.usage)
+        }
+        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(settings.tls) } catch {
+            throw StartProblem(words: error.description, code: ExitCode.usage)
+        }
+        do throws(SystemError) {
+            try AuditLog.node.begin(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax)
+            if !node.context.isWitness { try AuditLog.slow.begin(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax) }
+        } catch {
+            throw StartProblem(words: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
+        }
+        door.node = node
+        (mysql, http) = (FrontListeners(node, .mysql), FrontListeners(node, .http))
+        do throws(SystemError) {
+            operators = try Listener(loop, folder: directory.path, name: NodePlace.socketName) { [node] descriptor in
+                node.clients.serveOperator { [peers = node.peers] in TextDoor($0, peers).operatorArrived(descriptor) }
+            } exhausted: { [node] _ in
+                node.clients.ranOut(of: .descriptors)
+            }
+        } catch {
+            log.warning("the node can't be reached by its data folder, only by its address", ["data": directory.path, "why": "\(error)"])
+        }
+        let problem =
+            mysql.open(node.context.isWitness ? .off : settings.mysql.listen, socket: settings.mysql.socket, besides: listener.port)
+            ?? http.open(settings.http.listen, besides: listener.port)
+        if let problem { throw StartProblem(words: problem, code: ExitCode.failed) }
+        (node.reporter.mysqlAddress, node.reporter.httpAddress) = (settings.mysql.advertise ?? mysql.addresses.first, http.addresses.first)
+        node.reporter.endpoints = mysql.endpoints
+        log.notice(
+            "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
+    }
+
+    /// A port and a folder, both free: those asked for, or for a slave or witness that was told none the first that go together.
+    private static func claim(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: Door) throws(StartProblem) -> (
+        Listener, NodeDirectory, String
+    ) {
+        if let listen = settings.listen {
+            let listener = try self.listen(loop, listen, log, door)
+            do {
+                return (listener, try open(settings, port: listener.port), listen.host)
+            } catch {
+                throw StartProblem(words: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
+            }
+        }
+        for port in slavePorts {
+            guard let listener = try? self.listen(loop, NodeAddress(host: "127.0.0.1", port: port), log, door) else { continue }
+            do {
+                return (listener, try open(settings, port: port), "127.0.0.1")
+            } catch {
+                listener.close()
+                // Another node's folder for this port: the next port has its own.
+                if settings.data == nil, error.isUsage { continue }
+                throw StartProblem(words: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
+            }
+        }
+        throw StartProblem(
+            words: "no port of 127.0.0.1 from \(slavePorts.lowerBound) to \(slavePorts.upperBound) is free; give one with --listen",
+            code: ExitCode.failed)
+    }
+
+    private static func listen(_ loop: EventLoop, _ address: NodeAddress, _ log: NodeLog, _ door: Door) throws(StartProblem) -> Listener {
+        do throws(SystemError) {
+            return try Listener(loop, host: address.host, port: address.port) { descriptor in
+                guard let node = door.node, node.clients.common.slots.beginHandoff(descriptor) else { return _ = close(descriptor) }
+                node.clients.serve { [peers = node.peers] in
+                    $0.environment.common.slots.endHandoff()
+                    TextDoor($0, peers).accepted(descriptor)
+                }
+            } exhausted: { error in
+                if let node = door.node { node.clients.ranOut(of: .descriptors) } else { log.warning("no descriptor left", ["error": "\(error)"]) }
+            }
+        } catch {
+            let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with --listen" : ""
+            throw StartProblem(words: "cannot listen on \(address): \(error.reason)\(advice)", code: ExitCode.failed)
+        }
+    }
+
+    private static func open(_ settings: NodeSettings, port: UInt16) throws(NodeDirectory.Problem) -> NodeDirectory {
+        try NodeDirectory.open(settings.data ?? "./ddbnode-data/node-\(port)", role: settings.role, id: settings.id, cluster: settings.cluster.name)
+    }
+
+    // MARK: Running
+
+    private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodePlace) -> Void) {
+        signals.on(SIGTERM) { [unowned self] in stop("SIGTERM") }
+        signals.on(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
+        signals.on(SIGHUP) { [unowned self] in _ = try? reload(by: "SIGHUP") }
+        self.ready = ready
+        node.start(in: self)
+    }
+
+    func becameReady() {
+        log.record(
+            "ready", ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.address])
+        // The console in the node's own terminal connects as an operator.
+        if operators != nil { return ready?(.folder(node.context.directory.path)) ?? () }
+        if let address = NodeAddress(node.context.address) { ready?(.address(NodeAddress(host: address.host, port: listener.port))) }
+    }
+
+    func fail(_ reason: String) {
+        LogWriter.standardError.write("ddbnode: \(reason)\n")
+        exitCode = ExitCode.failed
+        stop("failure")
+    }
+
+    func shutDown() { stop("an operator's command") }
+    func reload() throws(ReplyError) -> AdminResult { try reload(by: "an operator's command") }
+
+    func restart() throws(ReplyError) {
+        guard !node.context.isStopping else { throw ReplyError(.shuttingDown, "this node is stopping already") }
+        if let obstacle = Restart.obstacle ?? obstacleInSettings() {
+            throw ReplyError(.badRequest, "the node goes on, since it would not start again: \(obstacle)")
+        }
+        loop.after(milliseconds: Self.lastAnswerMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
+    }
+
+    private func obstacleInSettings() -> String? {
+        let new: NodeSettings
+        do throws(ConfigProblems) { new = try readSettings?().get() ?? node.context.settings } catch { return error.description }
+        guard new.cluster.secret != nil || !node.context.hasSecret else { return "the nodes' secret is gone" }
+        guard new.cluster.name == node.context.settings.cluster.name, new.id ?? node.context.id == node.context.id,
+            (new.role == .witness) == node.context.isWitness
+        else {
+            return "cluster.name, id or role are not those of its data folder"
+        }
+        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { return error.description }
+        return nil
+    }
+
+    /// A port that the node chose itself stays its own: its folder may go by it.
+    private var samePort: [String] {
+        let listen = node.context.settings.listen ?? NodeAddress(host: "127.0.0.1", port: 0)
+        return listen.port == 0 ? ["--listen", "\(NodeAddress(host: listen.host, port: listener.port))"] : []
+    }
+
+    /// Probes are answered to the end.
+    private func stop(_ why: String, thenStarts: Bool = false) {
+        if isRestarting { return isRestarting = false }
+        isRestarting = thenStarts
+        if node.context.isStopping {
+            // Asked twice: somebody is in a hurry. The database dies with this process and recovers at its next start.
+            log.warning("stopped at once", ["signal": why])
+            Self.end(ExitCode.failed)
+        }
+        listener.close()
+        operators?.close()
+        mysql.close()
+        node.stop(because: why) { [self] in
+            log.notice("stopped")
+            if isRestarting { Restart.atExit(adding: samePort) }
+            Self.end(exitCode)
+        }
+    }
+
+    /// The process ends, its last lines before it.
+    private static func end(_ code: Int32) -> Never {
+        LogWriter.standardError.flush()
+        AuditLog.node.flush()
+        AuditLog.slow.flush()
+        exit(code)
+    }
+
+    private func reload(by cause: String) throws(ReplyError) -> AdminResult {
+        guard let readSettings else {
+            let message = "nothing to reload: the node was started without --config"
+            log.notice(message)
+            throw ReplyError(.badRequest, message)
+        }
+        let new: NodeSettings
+        do throws(ConfigProblems) { new = try readSettings().get() } catch { throw notReloaded(error.description) }
+        guard new.cluster.secret != nil || !node.context.hasSecret else {
+            throw notReloaded(
+                "the nodes' secret is gone\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")")
+        }
+        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { throw notReloaded(error.description) }
+        let difference = NodeSettings.reloadable(from: node.context.settings, to: new)
+        let (changed, fixed) = (AdminResult.list(difference.changed), AdminResult.list(difference.fixed))
+        NodeLog.setLevel(new.log.level.logging)
+        AuditLog.node.limit(bytesMax: new.log.auditBytesMax)
+        node.reload(new)
+        log.record("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
+        if !difference.fixed.isEmpty { log.warning("these changes need a restart", ["keys": fixed]) }
+        return .reloaded(changed: difference.changed, needRestart: difference.fixed)
+    }
+
+    private func notReloaded(_ problems: String) -> ReplyError {
+        log.error("the configuration was not reloaded", ["problems": problems])
+        return ReplyError(.badRequest, "the configuration was not reloaded: \(problems)")
+    }
+}
+
+extension LogLevel {
+    fileprivate var logging: Logger.Level {
+        switch self {
+        case .trace: .trace
+        case .debug: .debug
+        case .info: .info
+        case .notice: .notice
+        case .warning: .warning
+        case .error: .error
+        case .critical: .critical
+        }
+    }
+}

@@ -1,0 +1,132 @@
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import Master
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerTransport
+import Replication
+import SessionRuntime
+import Slave
+import SystemIO
+
+/// Stores the member lists that this node makes or receives, and tracks whether the node belongs to its cluster.
+@LoopActor final class MembershipKeeper {
+    /// A message for `health`, if another cluster has this one's name.
+    private(set) var problem: String?
+    /// Whether the node started as master on an empty data directory.
+    private var isFounder = false
+    private unowned let node: Node
+    private let context: NodeContext
+
+    init(_ node: Node) { (self.node, context) = (node, node.context) }
+
+    private var directory: NodeDirectory { context.directory }
+    private var log: NodeLog { context.log }
+
+    var others: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
+
+    func start() { if context.membership.configuration.isKnown { recordListExists() } else { isFounder = context.settings.role == .master } }
+
+    // MARK: Lists
+
+    /// Stores a list that this node has made.
+    func store(_ list: MemberList) throws(SystemError) {
+        let wasAutomatic = context.electsByItself
+        try context.membership.install(list)
+        recordListExists()
+        guard context.electsByItself, !wasAutomatic else { return }
+        log.notice("the nodes choose their master by themselves from now on", ["voters": "\(list.configuration.voters.count)"])
+        if node.roles.isMaster { context.neverRestartDatabase() }
+    }
+
+    /// Stores another node's list if it is newer.
+    func install(_ text: String, isFromMaster: Bool) {
+        // A node has no list before it has been admitted.
+        guard directory.state.id != nil else { return }
+        let list = Membership.parse(text)
+        // The list of a forced promotion counts only if it comes from that master.
+        if let list, list.isForced, !context.membership.list.isForced, !isFromMaster { return }
+        if case .master = node.roles.current {
+            // A leader keeps its own list, and steps down if this one is a later leader's.
+            if let list { node.elections.saw(list.configuration.stamp.epoch) }
+            return
+        }
+        switch context.membership.offered(text, to: context.identity, isOfMaster: isFromMaster) {
+        case .known: break
+        case .refused(let problem): log.error("another node's list of members is wrong and was not taken", ["why": problem.words])
+        case .newer(let list):
+            do throws(SystemError) { try context.membership.install(list) } catch {
+                return log.error("the list of members could not be stored", ["error": "\(error)"])
+            }
+            recordListExists()
+            // The new list may have the leader's address.
+            if let leader = node.elections.leader, leader != context.id, node.roles.leaderLink?.isJoined == false {
+                node.roles.follow(leader, node.elections.epoch)
+            }
+        }
+    }
+
+    /// A later start then notices if the list is missing.
+    private func recordListExists() {
+        do throws(SystemError) { try directory.keepListed() } catch {
+            log.warning("the node cannot store that it has a list of members", ["error": "\(error)"])
+        }
+    }
+
+    // MARK: Removal
+
+    /// The error for clients of a removed node, whose data is no longer current. Nil on a member.
+    var removalError: ReplyError? {
+        guard directory.state.isRemoved else { return nil }
+        let advice = "to have it join again, stop it, empty its data directory (\(directory.path)) and start it"
+        return ReplyError(.removed, "node \(context.id) was removed from the cluster, so it serves no data; \(advice)")
+    }
+
+    /// The removal is stored, because the cluster never admits this data directory again.
+    func removedByMaster() {
+        guard !directory.state.isRemoved else { return }
+        // A refusal is not authenticated, so a cluster with a secret must confirm it through its member list.
+        guard !context.hasSecret || context.membership.removed.contains(where: { $0.uuid == directory.state.uuid }) else { return }
+        log.record("this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
+        do throws(SystemError) { try directory.keepRemoved(true) } catch {
+            log.warning("the node cannot store that it was removed, and asks again after a restart", ["error": "\(error)"])
+        }
+        node.clients.tell { $0.closeMasterConnections() }
+    }
+
+    /// This undoes a removal by a master that failed before any other node had its list.
+    func admittedByMaster() {
+        guard directory.state.isRemoved else { return }
+        log.notice("this node is a member of the cluster after all, and serves again")
+        do throws(SystemError) { try directory.keepRemoved(false) } catch {
+            log.warning("the node cannot store that it is a member again", ["error": "\(error)"])
+        }
+    }
+
+    // MARK: Accidental founding
+
+    /// A peer with this cluster's name and secret expects another data directory at this address. If this node has just founded a
+    /// cluster, its data directory was lost and that was a mistake.
+    func foundExistingCluster(of peer: Frame.Hello) {
+        guard case .master(let master) = node.roles.current, !context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid })
+        else { return }
+        let finding = """
+            a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with another data folder: \
+            node \(peer.id) at \(peer.address) says so
+            """
+        // If nothing was written yet, nothing is lost by stopping.
+        guard !isFounder || node.database.wasReady && master.position > .start else {
+            return node.fail(
+                """
+                \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", "master": \
+                "\(peer.address)". To found another, stop the nodes of the old one first
+                """)
+        }
+        guard problem == nil else { return }
+        log.record("two clusters have this name", ["why": finding], as: .error)
+        problem = "There are two clusters: \(finding)."
+    }
+}

@@ -1,0 +1,48 @@
+import ClusterModel
+import Consensus
+import EventLoop
+import Master
+import NodeCore
+import ReplicationLog
+import Slave
+
+/// The node's current role.
+@LoopActor enum NodeRole {
+    /// The node is starting, or is between master and slave while its database restarts.
+    case none
+    /// The node is the elected leader. It serves as master once its takeover is complete.
+    case master(MasterRole)
+    case slave(SlaveRole)
+    case witness(WitnessRole)
+
+    var master: MasterRole? { if case .master(let master) = self { master } else { nil } }
+    var slave: SlaveRole? { if case .slave(let slave) = self { slave } else { nil } }
+
+    var active: (any ActiveRole)? {
+        switch self {
+        case .none: nil
+        case .master(let master): master
+        case .slave(let slave): slave
+        case .witness(let witness): witness
+        }
+    }
+
+    var follower: (any FollowingRole)? {
+        switch self {
+        case .none, .master: nil
+        case .slave(let slave): slave
+        case .witness(let witness): witness
+        }
+    }
+
+    /// The rules that apply to clients' statements.
+    var statementRole: Role { master?.role ?? .slave }
+
+    var history: LogHistory? {
+        switch self {
+        case .none, .witness: nil
+        case .master(let master): master.history
+        case .slave(let slave): slave.journal.history
+        }
+    }
+}

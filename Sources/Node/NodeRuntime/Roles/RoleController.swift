@@ -1,0 +1,299 @@
+import ClusterModel
+import Consensus
+import ConsistencyCheck
+import DataDirectory
+import EventLoop
+import LocalDatabase
+import Master
+import Monitoring
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+import ReplicationLog
+import SessionRuntime
+import Slave
+import Snapshots
+import SystemIO
+import Telemetry
+
+/// Owns the node's role: chooses it at startup, and changes it as the election decides.
+@LoopActor final class RoleController {
+    /// A former role is kept alive this long, because its pending callbacks refer to it without retaining it.
+    private static let retirementMs = 60_000
+
+    private(set) var current = NodeRole.none { didSet { node.clients.nodeChanged() } }
+    /// How often the node has become master or stopped being master.
+    private(set) var changes = 0 { didSet { node.clients.nodeChanged() } }
+    /// Whether a former master's database is being stopped, so that it can restart as a slave's.
+    private(set) var isHalting = false
+    let search: LeaderSearch
+    let unfitMaster: UnfitMaster
+    private unowned let node: Node
+    private let context: NodeContext
+
+    init(_ node: Node) { (self.node, context, search, unfitMaster) = (node, node.context, LeaderSearch(node), UnfitMaster(node)) }
+
+    private var elections: ElectionDriver { node.elections }
+    private var directory: NodeDirectory { context.directory }
+    private var configuration: Configuration { context.membership.configuration }
+
+    /// Whether the node accepts writes as master.
+    var isMaster: Bool { current.statementRole == .master }
+    var leaderLink: LeaderLink? { current.follower?.link }
+
+    var reportedRole: ReportedRole {
+        if isMaster { return .master }
+        if context.isWitness { return .witness }
+        return current.master != nil || context.electsByItself && elections.leader == nil ? .candidate : .slave
+    }
+
+    var masterAddress: NodeAddress? {
+        if isMaster { return NodeAddress(context.address) }
+        if let leader = elections.leader, leader != context.id, let member = configuration.member(leader) { return elections.address(of: member) }
+        return context.electsByItself ? nil : leaderLink?.address
+    }
+
+    /// The database's `server_id`. A master's identifies its epoch in the log. A slave's occurs nowhere in the log.
+    var serverID: UInt32 {
+        (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.server : nil) ?? WriterID.idle(context.id)
+    }
+
+    // MARK: Starting
+
+    /// Begins the role that the node had last, or the configured one.
+    func start() {
+        node.members.start()
+        if context.isWitness { return becomeWitness() }
+        guard node.database.createServer() else { return }
+        elections.start()
+        guard mayLeadUnelected else {
+            if directory.state.wrote, !context.electsByItself {
+                context.log.warning("this node was master when it ended, but does not lead unasked; see .promote", ["why": reasonNotToLead])
+            }
+            return becomeSlave()
+        }
+        // Another node may have been promoted while this one was down, and its member list may arrive with the answers.
+        findLaterEpoch { [self] isLater in if isLater || !mayLeadUnelected { becomeSlave() } else { leadUnelected() } }
+    }
+
+    private func becomeWitness() {
+        elections.start()
+        let witness = WitnessRole(node, master: context.settings.master)
+        current = .witness(witness)
+        witness.begin()
+        node.database.serveWithoutDatabase()
+    }
+
+    /// Whether this node founds the cluster, or was the master of a cluster without automatic failover.
+    private var mayLeadUnelected: Bool {
+        let state = directory.state
+        guard !state.gaveWay else { return false }
+        let start = FirstLead(
+            isFounder: context.settings.role == .master, wrote: state.wrote, hardState: state.hardState,
+            mayLackWhatItSent: directory.mayLackWhatItSent, othersMayElect: state.othersMayElect, isUnsettled: state.unsettled != nil)
+        return start.isAllowed(context.id, configuration, context.electionRules)
+    }
+
+    private var reasonNotToLead: String {
+        if directory.mayLackWhatItSent { return "its machine went down meanwhile, and others may have more from it" }
+        if directory.state.othersMayElect { return "nodes that don't know the last list of members may have chosen another master" }
+        return "it is no voter, or has heard of a later master"
+    }
+
+    private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
+        let (others, before) = (node.members.others, elections.epoch)
+        guard !others.isEmpty else { return done(false) }
+        var left = others.count
+        for other in others {
+            elections.ask(other.id, .standing) { [self] replies in
+                if let epoch = replies?.standing?.epoch, epoch > before { elections.saw(epoch) }
+                left -= 1
+                if left == 0 { done(elections.epoch > before) }
+            }
+        }
+    }
+
+    private func leadUnelected() {
+        context.replicationLog.syncBinlog()
+        guard let master = MasterRole(node, epoch: elections.epoch, takingOver: nil) else { return }
+        elections.leadUnelected()
+        current = .master(master)
+        master.begin()
+        startMasterDatabase()
+        context.neverRestartDatabase()
+    }
+
+    private func startMasterDatabase() { context.database.server?.start(DatabaseServer.ServerStart(role: .master, serverID: serverID)) }
+
+    private func becomeSlave() {
+        SlaveStartup(context: context, snapshots: node.snapshots, fail: node.fail) { [self] replica, divergence in
+            follow(replica)
+            if let divergence { current.slave?.diverged(divergence) }
+        }.run()
+    }
+
+    private func follow(_ replica: Replica) {
+        guard !context.isStopping else { return }
+        let leader = elections.leader.flatMap { configuration.member($0) }
+        let slave = SlaveRole(node, replica, master: leader?.address ?? context.settings.master)
+        current = .slave(slave)
+        slave.begin()
+        node.database.roleChanged()
+    }
+
+    private func retire(_ role: any ActiveRole) { context.loop.after(milliseconds: Self.retirementMs) { withExtendedLifetime(role) {} } }
+
+    // MARK: Events
+
+    /// The takeover is complete, and the database accepts writes.
+    func becameMaster() {
+        changes += 1
+        node.database.openForClients()
+        node.clients.tell { $0.masterChanged() }
+        if let change = elections.loss.change(nowMs: EventLoop.nowMs()) { node.observer.record(change, in: elections.epoch) }
+    }
+
+    func databaseHalted() {
+        guard !context.isStopping else { return }
+        if isHalting {
+            isHalting = false
+            return becomeSlave()
+        }
+        // The database was not to be restarted while other nodes could take over, and now they cannot.
+        if case .master = current { startMasterDatabase() }
+    }
+
+    /// Ends a split brain. This node was promoted by force, and has no vote until its log matches that of the others' master.
+    func giveWay(to rival: NodeID) {
+        do throws(SystemError) { try directory.keep(gaveWay: true) } catch {
+            return context.log.error(
+                "this node is to give way to the others' master, but can't store it; trying again", ["master": "\(rival)", "error": "\(error)"])
+        }
+        context.log.record(
+            "the others were only cut off, and went on with a master of their own: this node, made master by force, gives way; "
+                + "what it wrote without them is kept in \(directory.path)/cut-off", ["master": "\(rival)"], as: .error)
+        elections.resign(.othersWentOn(rival))
+    }
+
+    func logMatchesMaster() {
+        do throws(SystemError) { try directory.keep(gaveWay: false) } catch {
+            context.log.warning("this node cannot store that it may vote again, and abstains until its next link", ["error": "\(error)"])
+        }
+    }
+}
+
+extension RoleController: ElectionHost {
+    var standing: Standing? { standing(isAsked: node.admin.promotion?.isDeciding ?? false) }
+
+    func standing(isAsked: Bool) -> Standing? {
+        if directory.state.gaveWay, node.admin.promotion?.isForced != true { return nil }
+        switch current {
+        case .none: return nil
+        case .master(let master): return Standing(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
+        case .witness(let witness):
+            return Standing(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.trusted)
+        case .slave(let slave):
+            let replica = slave.replica
+            guard replica.isLogKnown else { return nil }
+            // Until the journal is known to match the database, it may have to be reset.
+            let fits = replica.isReconciled || replica.isWaitingForVerdict || replica.databaseFailure != nil
+            // While failover is paused, only the master that it was paused for stands by itself.
+            let standsByItself = context.electsByItself && directory.state.pausedFor ?? context.id == context.id
+            let candidacy = Candidacy(isWanted: standsByItself || isAsked, keepsLog: fits && slave.snapshot.keepsLog, isStopping: context.isStopping)
+            return Standing(
+                logEnd: LogEnd(replica.logEnd), acknowledged: slave.shortLog.acknowledged, configuration: configuration,
+                isElectable: candidacy.isElectable, standsLast: slave.cannotServe)
+        }
+    }
+
+    func began(_ epoch: Epoch) { leaderLink?.began(epoch) }
+    func install(members text: String) { node.members.install(text, isFromMaster: false) }
+    func keep(_ record: InSyncRecord) -> InSyncRecord? { if case .witness(let witness) = current { witness.keep(record) } else { nil } }
+
+    func lead(_ epoch: Epoch) {
+        guard case .slave(let slave) = current else { return elections.resign(.stopping) }
+        node.admin.pause.masterChanged(to: context.id)
+        slave.stop()
+        retire(slave)
+        // The end of the log is known once everything from the last link is written or dropped.
+        slave.journal.settled { [self] in
+            guard elections.isLeader, elections.epoch == epoch, current.slave === slave else { return }
+            guard let master = MasterRole(node, epoch: epoch, takingOver: slave.replica) else { return elections.resign(.stopping) }
+            current = .master(master)
+            master.begin()
+            node.database.roleChanged()
+        }
+    }
+
+    func follow(_ leader: NodeID?, _ epoch: Epoch) {
+        node.clients.nodeChanged()
+        node.admin.switchover?.leaderChanged(to: leader)
+        guard let leader else { return }
+        node.admin.pause.masterChanged(to: leader)
+        // The address of a leader that is not on the list is known only from its link.
+        if let member = configuration.member(leader) { leaderLink?.follow(elections.address(of: member), leader) }
+        if case .slave = current { node.clients.tell { $0.masterChanged() } }
+    }
+
+    func stopLeading(_ epoch: Epoch, _ why: StepDown) {
+        guard !context.isStopping else { return }
+        context.log.record("no longer master", ["epoch": "\(epoch)", "why": why.reason], as: .warning)
+        switch current {
+        case .none, .witness: break
+        // The node lost its epoch before the takeover began.
+        case .slave(let slave):
+            retire(slave)
+            follow(slave.replica)
+        case .master(let master):
+            let (untouched, touched) = (master.untouchedReplica, master.touchedReplica)
+            master.stop()
+            touched?.close()
+            retire(master)
+            if let untouched { follow(untouched) } else { fenceDatabase(why) }
+        }
+    }
+
+    /// Kills the database, so that no commit that waits for a quorum can complete. It restarts as a slave's.
+    private func fenceDatabase(_ why: StepDown) {
+        current = .none
+        changes += 1
+        context.replicationLog.leaveJournal()
+        node.database.disconnect(ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly"))
+        context.applied.startOver()
+        node.clients.tell { $0.masterChanged() }
+        isHalting = true
+        // The sessions must know the reason before their connections break, and this turn may still have to sync the new epoch.
+        node.clients.tellNow()
+        context.database.server?.halt(killing: true)
+    }
+}
+
+extension RoleController: VerifyHost, SnapshotDonor {
+    func nodes() -> [NodeStatus] { current.active?.nodes() ?? [] }
+    var positionHold: (any PositionHold)? { current.slave?.replica.applyHold }
+    var copied: (any CopiedReplica)? { current.slave?.replica }
+
+    var snapshotRefusal: String? {
+        switch current {
+        case .slave(let slave): slave.snapshotRefusal
+        case .master: isMaster ? nil : "it was elected, and does not lead yet"
+        case .none, .witness: "it is starting"
+        }
+    }
+}
+
+extension StepDown {
+    fileprivate var reason: String {
+        switch self {
+        case .newerEpoch(let epoch): "epoch \(epoch) has begun"
+        case .quorumLost: "too few nodes answered for an election timeout"
+        case .otherLeader(let id): "node \(id) leads in the same epoch"
+        case .othersWentOn(let id): "the others went on with node \(id) as their master"
+        case .databaseFailed: "its database failed"
+        case .removed: "it was removed"
+        case .stopping: "it stops, or can't write to its disk"
+        }
+    }
+}

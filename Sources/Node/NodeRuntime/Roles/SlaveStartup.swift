@@ -1,0 +1,79 @@
+import ClusterModel
+import DataDirectory
+import EventLoop
+import NodeCore
+import NodeLogging
+import ReplicationLog
+import Slave
+import Snapshots
+import SystemIO
+
+/// Prepares the journal of a node that becomes a slave. A former master first copies what its database wrote into the journal.
+@LoopActor struct SlaveStartup {
+    private static let retryMs = 2000
+
+    let context: NodeContext
+    let snapshots: SnapshotServer
+    /// Ends the process.
+    let fail: @LoopActor (String) -> Void
+    /// Receives the replica, and the reason why its database must be rebuilt, if it must.
+    let done: @LoopActor (Replica, _ divergence: String?) -> Void
+
+    private var directory: NodeDirectory { context.directory }
+
+    func run() {
+        context.replicationLog.openJournal { result in
+            do {
+                let journal = try result.get()
+                journal.tellFindings(context.log)
+                do throws(SystemError) { try directory.keepMarksJournal() } catch { return fail("the node's state can't be stored: \(error)") }
+                // A lost journal is rebuilt first, because it decides the fate of the database's last writes.
+                let isLost = directory.state.unsettled != nil && journal.isEmptyAndNew
+                guard directory.state.wrote || isLost else { return done(try Replica(context, journal, snapshots), nil) }
+                importBinlog(into: journal)
+            } catch let problem as JournalProblem {
+                fail("the journal can't be opened: \(problem)")
+            } catch {
+                fail("the local binlog server can't be opened: \(error)")
+            }
+        }
+    }
+
+    private func importBinlog(into journal: Journal) {
+        journal.importBinlog(from: context.replicationLog.binlogDirectory, mayHaveHoles: directory.machineRestarted) { result in
+            guard !context.isStopping else { return }
+            switch result {
+            case .success(let outcome):
+                context.log.notice("what this node wrote as master is in its journal", ["after": "\(outcome.start)", "upto": "\(outcome.end)"])
+                do {
+                    try directory.keep(unsettled: outcome.end)
+                    done(try Replica(context, journal, snapshots), nil)
+                } catch {
+                    retry(journal, "\(error)")
+                }
+            case .failure(.system(let file, let error)): retry(journal, "\(JournalProblem.system(file, error))")
+            case .failure(let problem): abandonBinlog(journal, problem)
+            }
+        }
+    }
+
+    /// A retry cannot repair a corrupt binlog. The node no longer knows what it acknowledged, so it abstains, and its database is rebuilt.
+    private func abandonBinlog(_ journal: Journal, _ problem: JournalProblem) {
+        journal.forgetPromise { failure in
+            guard !context.isStopping else { return }
+            if let failure { return retry(journal, "\(failure)") }
+            do {
+                let replica = try Replica(context, journal, snapshots)
+                replica.isGivenUp = true
+                done(replica, "the binlog of its database, which was the master's, can't be read: \(problem)")
+            } catch {
+                retry(journal, "\(error)")
+            }
+        }
+    }
+
+    private func retry(_ journal: Journal, _ reason: String) {
+        context.log.error("what this node wrote as master can't be brought to its journal; trying again", ["why": reason])
+        context.loop.after(milliseconds: Self.retryMs) { if !context.isStopping { importBinlog(into: journal) } }
+    }
+}

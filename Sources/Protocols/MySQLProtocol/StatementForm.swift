@@ -1,0 +1,61 @@
+/// The protocol command with which a statement is sent.
+package enum StatementForm: Sendable, Equatable {
+    /// COM_QUERY: runs the text and returns rows in text format.
+    case text
+    /// COM_STMT_PREPARE: describes the parameters and columns without running the statement.
+    case preparation
+    /// Executes a prepared statement with bound values and returns rows in binary format.
+    case execution(StatementValues)
+    /// COM_FIELD_LIST: lists a table's columns. The text is the table name, a NUL byte and a pattern.
+    case fieldList
+    /// COM_STMT_FETCH: returns the next rows of the statement's cursor.
+    case fetch(StatementCursor)
+
+    package var isText: Bool { self == .text }
+    /// Whether the request runs its SQL text, as opposed to describing it or fetching rows.
+    package var runsText: Bool {
+        switch self {
+        case .text, .execution: true
+        case .preparation, .fieldList, .fetch: false
+        }
+    }
+    package var isPreparation: Bool { self == .preparation }
+}
+
+package struct StatementCursor: Sendable, Equatable {
+    /// The client's statement ID. A session has at most one cursor per statement.
+    package let statement: UInt32
+    package let rows: UInt32
+
+    package init(statement: UInt32, rows: UInt32) { (self.statement, self.rows) = (statement, rows) }
+}
+
+/// The parameters of a prepared statement, in the wire format that follows the statement ID.
+///
+/// Source: https://mariadb.com/kb/en/com_stmt_execute/
+package struct StatementValues: Sendable, Equatable {
+    /// COM_STMT_EXECUTE or COM_STMT_BULK_EXECUTE.
+    package enum Kind: UInt8, Sendable { case one = 0x17, bulk = 0xfa }
+
+    /// A value that was sent beforehand with COM_STMT_SEND_LONG_DATA.
+    package struct Long: Sendable, Equatable {
+        package let parameter: UInt16
+        package var bytes: [UInt8]
+
+        package init(parameter: UInt16, bytes: [UInt8]) { (self.parameter, self.bytes) = (parameter, bytes) }
+    }
+
+    package let kind: Kind
+    package let payload: [UInt8]
+    package let long: [Long]
+    /// The session's default database when it prepared the statement, which resolves the table names. Nil for the current database.
+    package let database: [UInt8]?
+    /// The client's statement ID, if the client requested a cursor.
+    package let cursor: UInt32?
+
+    package init(_ kind: Kind, payload: [UInt8], long: [Long] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {
+        (self.kind, self.payload, self.long, self.database, self.cursor) = (kind, payload, long, database, cursor)
+    }
+
+    package var byteCount: Int { long.reduce(payload.count) { $0 + $1.bytes.count } }
+}

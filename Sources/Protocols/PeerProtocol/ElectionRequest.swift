@@ -1,0 +1,120 @@
+package import ClusterModel
+package import Consensus
+
+/// What nodes ask each other about leadership, as the fields of a request between peers.
+package enum ElectionRequest: Equatable, Sendable {
+    case vote(VoteRequest)
+    /// The leader of this epoch asks the other to stand at once.
+    case timeoutNow(Epoch)
+    /// Before that, for the record: how long writes have waited, and what is wrong; nil: an operator asked for it.
+    case handsOver(waitedMs: UInt32, trouble: String?)
+    /// The sender leads this epoch; `byForce`: an operator made it master without some of the others.
+    case leads(Epoch, byForce: Bool)
+    /// A newer list of the members.
+    case members(String)
+    /// Where are you?
+    case standing
+    /// The leader has its witness keep who is in sync.
+    case record(InSyncRecord)
+
+    package var fields: [String?] {
+        switch self {
+        case .vote(let request):
+            [
+                "vote", "\(request.kind)", "\(request.epoch)", "\(request.logEnd.epoch)", "\(request.logEnd.sequence)", "\(request.stamp.epoch)",
+                "\(request.stamp.version)",
+            ]
+        case .timeoutNow(let epoch): ["timeout-now", "\(epoch)"]
+        case .handsOver(let waitedMs, let trouble): ["hands-over", "\(waitedMs)", trouble]
+        case .leads(let epoch, let byForce): ["leads", "\(epoch)"] + (byForce ? ["force"] : [])
+        case .members(let text): ["members", text]
+        case .standing: ["standing"]
+        case .record(let record): ["record", record.text]
+        }
+    }
+
+    /// Nil for what is asked about something else.
+    package init?(_ fields: [String?]) {
+        let words = fields.map { $0 ?? "" }
+        let numbers = words.map { UInt64($0) }
+        switch words.first {
+        case "vote" where words.count == 7:
+            guard let kind = VoteRequest.Kind(word: words[1]), let epoch = Epoch(told: words[2]), let logEpoch = numbers[3],
+                let sequence = numbers[4],
+                let stampEpoch = numbers[5], let version = numbers[6]
+            else { return nil }
+            self = .vote(
+                VoteRequest(
+                    kind: kind, epoch: epoch, logEnd: LogEnd(epoch: Epoch(rawValue: logEpoch), sequence: sequence),
+                    stamp: ConfigurationStamp(epoch: Epoch(rawValue: stampEpoch), version: version)))
+        case "timeout-now" where words.count == 2:
+            guard let epoch = Epoch(told: words[1]) else { return nil }
+            self = .timeoutNow(epoch)
+        case "hands-over" where words.count == 3:
+            guard let waitedMs = UInt32(words[1]) else { return nil }
+            self = .handsOver(waitedMs: waitedMs, trouble: fields[2])
+        case "leads" where words.count == 2 || words.count == 3 && words[2] == "force":
+            guard let epoch = Epoch(told: words[1]) else { return nil }
+            self = .leads(epoch, byForce: words.count == 3)
+        case "members" where words.count == 2: self = .members(words[1])
+        case "standing" where words.count == 1: self = .standing
+        case "record" where words.count == 2:
+            guard let record = InSyncRecord(text: words[1]) else { return nil }
+            self = .record(record)
+        default: return nil
+        }
+    }
+}
+
+extension Epoch {
+    /// One that another node told; nil for what no master can have.
+    package init?(told text: String) {
+        guard let number = UInt64(text), number <= WriterID.epochMax.rawValue else { return nil }
+        self.init(rawValue: number)
+    }
+}
+
+extension VoteRequest.Kind {
+    fileprivate init?(word: String) {
+        switch word {
+        case "preVote": self = .preVote
+        case "vote": self = .vote
+        case "handOver": self = .handOver
+        default: return nil
+        }
+    }
+}
+
+/// A vote as it is told: its row of fields.
+extension VoteReply {
+    package var fields: [String?] { ["vote", isPreVote ? "pre" : "", "\(asked)", "\(epoch)", isGranted ? "granted" : ""] }
+
+    package init?(_ fields: [String?]) {
+        let words = fields.map { $0 ?? "" }
+        guard words.count == 5, words[0] == "vote", let asked = Epoch(told: words[2]), let epoch = Epoch(told: words[3])
+        else { return nil }
+        self.init(isPreVote: words[1] == "pre", asked: asked, epoch: epoch, isGranted: words[4] == "granted")
+    }
+}
+
+extension PeerStanding {
+    /// A release that does not know of short logs takes the longer row for no answer: then nobody counts on this node.
+    package var fields: [String?] {
+        ["standing", "\(id)", "\(epoch)", leads ? "leads" : follows ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]
+            + (acknowledged.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])
+    }
+
+    package init?(_ fields: [String?]) {
+        guard fields.count == 6 || fields.count == 8, fields[0] == "standing", let id = fields[1].flatMap({ NodeID($0) }),
+            let epoch = fields[2].flatMap({ Epoch(told: $0) })
+        else { return nil }
+        self.init(
+            id: id, epoch: epoch, leads: fields[3] == "leads", follows: fields[3] == "follows", logEnd: Self.logEnd(fields[4...5]),
+            acknowledged: Self.logEnd(fields[6...]))
+    }
+
+    private static func logEnd(_ fields: ArraySlice<String?>) -> LogEnd? {
+        let numbers = fields.compactMap { $0.flatMap { UInt64($0) } }
+        return numbers.count == 2 ? LogEnd(epoch: Epoch(rawValue: numbers[0]), sequence: numbers[1]) : nil
+    }
+}

@@ -1,0 +1,47 @@
+package import ClusterModel
+import Telemetry
+
+/// What one node asks another for an operator's sake.
+package enum MonitoringRequest: Equatable, Sendable {
+    case report
+    /// Of its `Timeline`.
+    case samples(afterMs: Int)
+    case events
+    case digests(most: Int)
+    case sessions
+    /// No other node than that master is to stand for election unasked; nil: all may again.
+    case pause(NodeID?)
+    /// To be put on record there, too; the details in JSON.
+    case incident(time: String, what: String, details: String)
+
+    package static let digestsMax = 200
+
+    package var fields: [String?] {
+        switch self {
+        case .report: ["report"]
+        case .samples(let afterMs): ["samples", "\(afterMs)"]
+        case .events: ["events"]
+        case .digests(let most): ["digests", "\(most)"]
+        case .sessions: ["sessions"]
+        case .pause(let master?): ["pause", "\(master)"]
+        case .pause(nil): ["resume"]
+        case .incident(let time, let what, let details): ["incident", time, what, details]
+        }
+    }
+
+    package init?(_ fields: [String?]) {
+        let words = fields.compactMap { $0 }
+        switch (words.first, words.count, words.last.flatMap { Int($0) }) {
+        case ("report", 1, _): self = .report
+        case ("samples", 2, let afterMs?): self = .samples(afterMs: afterMs)
+        case ("events", 1, _): self = .events
+        case ("digests", 2, let most?) where (1...Self.digestsMax).contains(most): self = .digests(most: most)
+        case ("sessions", 1, _): self = .sessions
+        case ("pause", 2, _) where NodeID(words[1]) != nil: self = .pause(NodeID(words[1]))
+        case ("resume", 1, _): self = .pause(nil)
+        case ("incident", 4, _) where Incident.shared.contains(words[2]) && words[1].utf8.count <= 32:
+            self = .incident(time: words[1], what: words[2], details: words[3])
+        default: return nil
+        }
+    }
+}

@@ -1,0 +1,40 @@
+package import TableChecksums
+
+/// A request from one node to another, over a connection that began with `.peer <version>`.
+///
+/// A request is a row of text fields whose first one names it. A node fails a request that it does not know, so a later release can add
+/// requests within one version.
+package enum PeerRequest: Equatable, Sendable {
+    case election(ElectionRequest)
+    case kill(SessionKill)
+    case monitoring(MonitoringRequest)
+    case verify(VerifyRequest)
+
+    /// The version changes only if the meaning of an existing request or response does.
+    package static let version = 1
+
+    package var fields: [String?] {
+        switch self {
+        case .election(let request): request.fields
+        case .kill(let request): request.fields
+        case .monitoring(let request): request.fields
+        case .verify(let request): request.fields
+        }
+    }
+
+    /// Returns nil for a request that is unknown or malformed.
+    package init?(_ fields: [String?]) {
+        let request: PeerRequest? =
+            switch fields.first ?? nil {
+            case "vote", "timeout-now", "hands-over", "leads", "members", "standing", "record": ElectionRequest(fields).map { .election($0) }
+            case "kill": SessionKill(fields).map { .kill($0) }
+            case "report", "samples", "events", "digests", "sessions", "pause", "resume", "incident":
+                MonitoringRequest(fields).map { .monitoring($0) }
+            case "nodes", "prepare", "names", "shape", "hold", "snapshot", "snapshot-at", "end-snapshot", "cut", "sum", "list", "keep":
+                VerifyRequest(fields).map { .verify($0) }
+            default: nil
+            }
+        guard let request else { return nil }
+        self = request
+    }
+}

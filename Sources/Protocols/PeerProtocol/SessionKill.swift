@@ -1,0 +1,47 @@
+package import ClusterModel
+
+/// A request to kill a session on any node, by the connection ID that its client was greeted with.
+package struct SessionKill: Equatable, Sendable {
+    /// The cases are in order of precedence, for combining the outcomes of several loops.
+    package enum Outcome: String, Sendable, Comparable, CaseIterable {
+        /// The session's node did not answer in time.
+        case unanswered
+        case unknown
+        /// The session belongs to another account.
+        case foreign
+        case done
+
+        package var rows: [[String?]] { [[rawValue]] }
+
+        /// - Parameter rows: a peer's response, or nil if there was none.
+        package init(rows: [[String?]]?) { self = rows?.first?.first.flatMap { $0 }.flatMap { Outcome(rawValue: $0) } ?? .unanswered }
+
+        package static func < (a: Outcome, b: Outcome) -> Bool { (allCases.firstIndex(of: a) ?? 0) < (allCases.firstIndex(of: b) ?? 0) }
+    }
+
+    /// Smaller IDs are those of the database's own connections.
+    package static let firstID: UInt32 = 1 << 31
+
+    /// A session's ID has the top bit set, then 8 bits of the node's ID and 23 bits of the session's number.
+    package static func connectionID(node: NodeID, session: UInt64) -> UInt32 {
+        firstID | UInt32(node.rawValue & 0xff) << 23 | UInt32(truncatingIfNeeded: session) & 0x7f_ffff
+    }
+
+    package let number: UInt32
+    /// Whether only the running statement is killed.
+    package let isQuery: Bool
+    /// The account whose sessions may be killed. Nil means any.
+    package let user: String?
+
+    package init(_ number: UInt32, isQuery: Bool, by user: String?) { (self.number, self.isQuery, self.user) = (number, isQuery, user) }
+
+    /// The node that the session's client is connected to.
+    package var node: UInt32 { number >> 23 & 0xff }
+
+    var fields: [String?] { ["kill", "\(number)", isQuery ? "query" : "connection", user] }
+
+    init?(_ fields: [String?]) {
+        guard fields.count == 4, let number = fields[1].flatMap({ UInt32($0) }), let kind = fields[2] else { return nil }
+        self.init(number, isQuery: kind == "query", by: fields[3])
+    }
+}

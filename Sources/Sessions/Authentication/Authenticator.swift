@@ -1,0 +1,104 @@
+import ClusterModel
+import EventLoop
+package import MariaDBConnector
+import MySQLProtocol
+import NodeConfig
+package import NodeCore
+
+/// The login caches of one client loop, and its access to the database's accounts.
+package final class Authenticator {
+    /// A client must log in within this time, whatever it sends meanwhile.
+    package static let loginMs = 10_000
+
+    let node: NodeView
+    let slots: ClientSlots
+    let logins: any LoginService
+    let pool: ConnectionPool
+    private let lookups: ControlConnection
+    private let rights: RightsAge
+    private let relayedLogins: RelayedLogins
+    private var accounts = KnownAccounts()
+    private var recentLogins = RecentLogins()
+
+    /// - Parameter lookups: a connection of the node's administrator account.
+    package init(
+        _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection, rights: RightsAge
+    ) {
+        (self.node, self.slots, self.logins, self.pool, self.lookups, self.rights) = (node, slots, logins, pool, lookups, rights)
+        relayedLogins = RelayedLogins(node.loop)
+    }
+
+    /// Runs a short statement with a fresh login of the account, outside the client pool.
+    package func query(_ sql: String, as account: DatabaseAccount?, done: @escaping (Result<DatabaseError?, PoolError>) -> Void) {
+        node.ask({ [logins] in logins.query(sql, as: account, done: $0) }, done: done)
+    }
+
+    /// Returns the account with its password hash, if the database accepted the same login a moment ago.
+    func cachedLogin(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: TransportAgreement?) -> DatabaseAccount? {
+        let age = rights.value
+        guard node.facts.notReady == nil, let entries = accounts.find(account.user, age: age), let response else { return nil }
+        guard let hash = response.passwordHash(by: entries.hashes) else {
+            // Otherwise passwords could be tried faster here than at the database.
+            slots.recordWrongPassword()
+            return nil
+        }
+        var account = account.with(passwordHash: hash)
+        if entries.wantsTLS { account.agreement = agreement }
+        return recentLogins.contains(account, age: age, nowMs: EventLoop.nowMs()) ? account : nil
+    }
+
+    /// Adds the password hash to the account if the client's response is right, and the TLS parameters if the account requires TLS.
+    /// Without the hash, the database must challenge the client itself.
+    func complete(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: TransportAgreement?, done: @escaping (DatabaseAccount) -> Void)
+    {
+        let response = response.flatMap { $0.answer.isEmpty ? nil : $0 }
+        guard response != nil || agreement != nil else { return done(account) }
+        func completed(by entries: AccountEntries) -> DatabaseAccount {
+            var account = account
+            if entries.wantsTLS { account.agreement = agreement }
+            return response?.passwordHash(by: entries.hashes).map(account.with(passwordHash:)) ?? account
+        }
+        if let known = accounts.find(account.user, age: rights.value).map(completed), known.passwordHash != nil { return done(known) }
+        findEntries(of: account.user) { done($0.map(completed) ?? account) }
+    }
+
+    /// Calls `done` with nil if the database does not answer.
+    func findEntries(of user: String, done: @escaping (AccountEntries?) -> Void) {
+        let age = rights.value
+        lookups.query("SELECT Priv FROM mysql.global_priv WHERE User=\(SQLText.literal(Array(user.utf8)))") { [self] result in
+            guard case .success(let found) = result else { return done(nil) }
+            let entries = AccountEntries(found.rows.compactMap { $0.first.flatMap { $0 } })
+            accounts.note(entries, of: user, age: age)
+            done(entries)
+        }
+    }
+
+    /// Logs in to the database. Without a password hash, the database's challenges are relayed to the client.
+    ///
+    /// - Parameter evict: must disconnect the client, which kept other logins waiting.
+    func prove(
+        _ account: DatabaseAccount, _ relay: any LoginRelay, evict: @escaping (_ hasBegun: Bool) -> Void,
+        done: @escaping (Result<ProvenLogin, PoolError>) -> Void
+    ) {
+        let age = rights.value
+        let finish: (Result<ProvenLogin, PoolError>) -> Void = { [self] result in
+            if case .success(let login) = result { recentLogins.note(login, of: account, age: age, nowMs: EventLoop.nowMs()) }
+            done(result)
+        }
+        guard account.passwordHash == nil else { return pool.logIn(account, nil, done: finish) }
+        let runningMax = node.facts.settings.pool.connectionsMax / RelayedLogins.poolShare / slots.loops
+        let begin = { [self] in
+            pool.logIn(account, relay) { [self] result in
+                relayedLogins.leave(relay)
+                finish(result)
+            }
+        }
+        relayedLogins.enter(relay, placesMax: runningMax, begin: begin, turnOut: evict)
+    }
+
+    /// The database may well be up while the node is not ready, so the node's reason comes first.
+    func loginError(_ error: PoolError) -> ReplyError {
+        guard case .databaseDown = error, let reason = node.facts.notReady else { return error.reply }
+        return ReplyError(.databaseDown, "no client can log in now: \(reason.text)")
+    }
+}

@@ -1,0 +1,106 @@
+package import EventLoop
+import Synchronization
+
+/// Admission control for all loops: counts connected clients, and knows those that have not logged in, which give way when slots run out.
+package final class ClientSlots: Sendable {
+    /// A client that has not logged in.
+    package struct Anonymous: Sendable {
+        let session: UInt64
+        let host: PeerHost
+        /// Asks it to give its slot to a new client.
+        package let evictForNewClient: LoopCallback
+        /// Asks it to leave, because its address has too many anonymous connections.
+        let evictForHostLimit: LoopCallback
+
+        package init(session: UInt64, host: PeerHost, evictForNewClient: LoopCallback, evictForHostLimit: LoopCallback) {
+            (self.session, self.host, self.evictForNewClient, self.evictForHostLimit) = (session, host, evictForNewClient, evictForHostLimit)
+        }
+    }
+
+    private struct State {
+        var taken = 0
+        /// The oldest comes first.
+        var anonymous: [Anonymous] = []
+        var anonymousByHost: [PeerHost: Int] = [:]
+
+        mutating func add(_ client: Anonymous) {
+            anonymous.append(client)
+            anonymousByHost[client.host, default: 0] += 1
+        }
+
+        mutating func removeFirst(where matches: (Anonymous) -> Bool) -> Anonymous? {
+            guard let index = anonymous.firstIndex(where: matches) else { return nil }
+            let client = anonymous.remove(at: index)
+            let remaining = (anonymousByHost[client.host] ?? 1) - 1
+            anonymousByHost[client.host] = remaining > 0 ? remaining : nil
+            return client
+        }
+    }
+
+    private static let unidentifiedMaxInAll = 64
+    /// A wrong password disables the login cache's fast path for this long.
+    private static let quietMs = 60_000
+
+    /// The number of loops that serve clients.
+    package let loops: Int
+    private let state = Mutex(State())
+    private let lastNumber = Atomic<UInt64>(0)
+    private let inTransit = Atomic<Int>(0)
+    private let lastWrongPasswordMs = Atomic<Int>(Int.min / 2)
+
+    package init(loops: Int) { self.loops = loops }
+
+    /// The number of connected clients.
+    package var count: Int { state.withLock(\.taken) }
+
+    package func nextClientNumber() -> UInt64 { lastNumber.wrappingAdd(1, ordering: .relaxed).newValue }
+
+    /// Takes a slot. If the client's address then has more than `anonymousPerHostMax` anonymous connections, the oldest is evicted.
+    package func enter(_ anonymous: Anonymous?, anonymousPerHostMax: Int) {
+        let evicted = state.withLock { state -> Anonymous? in
+            state.taken += 1
+            guard let anonymous else { return nil }
+            state.add(anonymous)
+            // All clients of a Unix socket have the same, unknown address.
+            guard anonymous.host.isKnown, state.anonymousByHost[anonymous.host, default: 0] > anonymousPerHostMax else { return nil }
+            return state.removeFirst { $0.host == anonymous.host }
+        }
+        evicted?.evictForHostLimit.call()
+    }
+
+    /// Lists a client again that was chosen for eviction and stays.
+    package func keep(_ anonymous: Anonymous) { state.withLock { $0.add(anonymous) } }
+
+    package func leave(_ session: UInt64) {
+        state.withLock { state in
+            state.taken -= 1
+            _ = state.removeFirst { $0.session == session }
+        }
+    }
+
+    func loggedIn(_ session: UInt64) { state.withLock { state in _ = state.removeFirst { $0.session == session } } }
+
+    /// Removes and returns the client that has been anonymous for longest.
+    package func takeOldestAnonymous() -> Anonymous? { state.withLock { $0.removeFirst { _ in true } } }
+
+    // MARK: Connections without a slot
+
+    /// The number of connections without a slot that each loop may keep until their first line shows whether they are nodes.
+    package var unidentifiedMax: Int { max(1, min(Self.unidentifiedMaxInAll, DescriptorReserve.size / 2) / loops) }
+
+    /// Counts an accepted connection on its way to a loop. Returns false if the loops are backlogged and it uses a reserved descriptor.
+    package func beginHandoff(_ descriptor: Int32) -> Bool {
+        guard inTransit.load(ordering: .relaxed) < Self.unidentifiedMaxInAll || !DescriptorReserve.has(descriptor) else { return false }
+        inTransit.wrappingAdd(1, ordering: .relaxed)
+        return true
+    }
+
+    package func endHandoff() { inTransit.wrappingSubtract(1, ordering: .relaxed) }
+
+    // MARK: Password guessing
+
+    func recordWrongPassword() { lastWrongPasswordMs.store(EventLoop.nowMs(), ordering: .relaxed) }
+
+    /// Whether no wrong password was tried lately, so that a cached login may skip the rate limiter.
+    var isQuiet: Bool { EventLoop.nowMs() - lastWrongPasswordMs.load(ordering: .relaxed) > Self.quietMs }
+}

@@ -1,0 +1,66 @@
+import Digests
+import EventLoop
+package import MariaDBConnector
+package import MySQLProtocol
+
+/// Who a slave's client is, as its node tells the master's.
+package struct ForwardedLogin: Equatable, Sendable {
+    package let account: DatabaseAccount
+    /// By the cluster's secret: so the master believes where the client is. Empty where there is none.
+    private let seal: [UInt8]
+
+    package init(_ account: DatabaseAccount, by secret: [UInt8]?) {
+        self.account = account
+        seal = secret.map { Self.seal(account, $0) } ?? []
+    }
+
+    private static func seal(_ account: DatabaseAccount, _ secret: [UInt8]) -> [UInt8] {
+        Digests.hmacSHA256(key: secret, Array("ddbnode login ".utf8) + bytes(of: account))
+    }
+
+    /// By one of these.
+    func isSealed(by secrets: [[UInt8]]) -> Bool { secrets.contains { Digests.equal(seal, Self.seal(account, $0)) } }
+
+    private static func bytes(of account: DatabaseAccount) -> [UInt8] {
+        var bytes: [UInt8] = [account.passwordHash == nil ? 0 : 1]
+        for text in [Array(account.user.utf8), account.passwordHash ?? Array(account.password.utf8), Array((account.host ?? "").utf8)] {
+            bytes.append(lengthEncoded: text)
+        }
+        guard let agreement = account.agreement else { return bytes + [0] }
+        bytes.append(agreement.certificate == nil ? 1 : 2)
+        let names = agreement.certificate.map { [$0.subject, $0.issuer] } ?? []
+        for text in [Array(agreement.version.utf8), Array(agreement.cipher.utf8)] + names { bytes.append(lengthEncoded: text) }
+        return bytes
+    }
+
+    private static func agreement(_ reader: inout PayloadReader) throws(ShortPayload) -> TransportAgreement? {
+        let kind = try reader.integer(UInt8.self)
+        guard kind > 0 else { return nil }
+        let version = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
+        let cipher = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
+        guard kind > 1 else { return TransportAgreement(version: version, cipher: cipher, certificate: nil) }
+        let names = CertificateNames(subject: [UInt8](try reader.lengthEncodedString()), issuer: [UInt8](try reader.lengthEncodedString()))
+        return TransportAgreement(version: version, cipher: cipher, certificate: names)
+    }
+
+    package var packed: [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.append(lengthEncoded: seal)
+        return bytes + Self.bytes(of: account)
+    }
+
+    package init(_ reader: inout PayloadReader) throws(ShortPayload) {
+        seal = [UInt8](try reader.lengthEncodedString())
+        let isHash = try reader.integer(UInt8.self) != 0
+        let user = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
+        let secret = [UInt8](try reader.lengthEncodedString())
+        let name = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
+        let host = name.isEmpty ? nil : name
+        var account =
+            isHash
+            ? DatabaseAccount(user: user, passwordHash: secret, host: host)
+            : DatabaseAccount(user: user, password: String(decoding: secret, as: UTF8.self), host: host)
+        account.agreement = try Self.agreement(&reader)
+        self.account = account
+    }
+}

@@ -1,0 +1,20 @@
+package import EventLoop
+package import MariaDBConnector
+
+/// Rate-limits logins, and checks passwords and privileges with a fresh database login. It runs on the node's loop.
+@LoopActor package protocol LoginService: AnyObject, Sendable {
+    /// Receives the server's error for the query, if any, or the reason why the login failed.
+    typealias Done = @LoopActor (Result<DatabaseError?, PoolError>) -> Void
+
+    /// Checks an account's password. `hasFailed` is true if this connection has tried a wrong password before.
+    func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping Done)
+    /// Calls `mayBegin` when the address may attempt a login. The caller must then call `loginEnded` or `cachedLoginUsed`.
+    func admit(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void)
+    /// Calls `done` when no pooled connection has outdated privileges any more.
+    func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void)
+    func cachedLoginUsed(from host: PeerHost)
+    /// Cancels the wait of a client that has disconnected.
+    func leave(_ session: UInt64)
+    /// Runs a short statement as the account, or as the shared client account if it is nil.
+    func query(_ sql: String, as account: DatabaseAccount?, done: @escaping Done)
+}

@@ -1,0 +1,87 @@
+package import ClusterModel
+import MariaDBConnector
+import NodeConfig
+import NodeCore
+
+/// A permission that a command needs and no SQL statement would check.
+///
+/// The database decides: a fresh login of the account runs a harmless statement that needs the same privilege. Default roles, PUBLIC and
+/// recent grants therefore count.
+package enum Privilege {
+    /// Changing the cluster, which needs REPLICATION MASTER ADMIN.
+    case operateCluster
+    /// Killing another account's session, which needs CONNECTION ADMIN.
+    case killOthers
+    case read(VerifyScope)
+
+    /// Calls `done` with nil if the client has the privilege. Every client does on a node without accounts.
+    package func check(_ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
+        let (authenticator, settings) = (client.authenticator, client.authenticator.node.facts.settings)
+        if case .operateCluster = self, settings.role == .witness, settings.cluster.secret != nil, !client.isOperator {
+            let advice = "connect through its data directory, with the cluster's secret, or with a certificate of tls.operators"
+            return done(ReplyError(.adminRefused, "a witness knows no accounts: \(advice)"))
+        }
+        guard let account = client.account else { return done(nil) }
+        // The server allows every SET on a connection whose password has expired, so that one proves nothing.
+        if let connection = client.boundConnection, !connection.isExpired { return check(client, account.user, on: connection, done) }
+        authenticator.query(probe, as: account) { result in
+            guard client.isConnected else { return }
+            switch result {
+            case .success(let error): done(refusal(of: account.user, error))
+            case .failure(.refused(let error)) where !error.isAccountsLimit:
+                let reason = "the database does not let \(account.user) in any more (\(error.text))"
+                done(ReplyError(.auth, "\(reason); log in again: .auth <user> <password>"))
+            case .failure(let error): done(error.reply)
+            }
+        }
+    }
+
+    /// Uses the session's own connection, because the node cannot repeat its login.
+    private func check(_ client: ClientIdentity, _ user: String, on connection: MariaDBConnection, _ done: @escaping (ReplyError?) -> Void) {
+        guard connection.isOpen else { return done(.loginLost) }
+        // A temporary table of the session could answer the probe.
+        if case .read = self {
+            let message = "this takes a second login, which the node can't make for \(user); use ddbnode console, or ddbnode verify"
+            return done(ReplyError(.adminRefused, message))
+        }
+        // A connection keeps the privileges that it logged in with.
+        client.authenticator.pool.noticeRights()
+        guard client.authenticator.pool.isCurrent(connection) else {
+            return done(ReplyError(.adminRefused, "accounts or the node's role have changed since \(user) logged in; connect again"))
+        }
+        connection.query(probe) { result in
+            guard client.isConnected else { return }
+            if case .failure(let error) = result { done(refusal(of: user, error)) } else { done(nil) }
+        }
+    }
+
+    private var probe: String {
+        switch self {
+        case .operateCluster: return "SET GLOBAL rpl_semi_sync_master_trace_level = @@GLOBAL.rpl_semi_sync_master_trace_level"
+        case .killOthers: return "SET GLOBAL connect_timeout = @@GLOBAL.connect_timeout"
+        case .read(let scope):
+            // An account that may read a whole database is told that this table does not exist. Any other is denied access.
+            let database = Quoting.name(scope.database ?? "ddbnode: every database")
+            guard let table = scope.table else { return "SELECT 1 FROM \(database).`ddbnode: every table` LIMIT 0" }
+            return "SELECT * FROM \(database).\(Quoting.name(table)) LIMIT 0"
+        }
+    }
+
+    private func refusal(of user: String, _ error: DatabaseError?) -> ReplyError? {
+        guard let error else { return nil }
+        switch (self, error.number) {
+        // ER_SPECIFIC_ACCESS_DENIED_ERROR
+        case (.operateCluster, 1227):
+            let privilege = "REPLICATION MASTER ADMIN"
+            return ReplyError(.adminRefused, "\(user) may not operate the cluster: it lacks \(privilege); GRANT \(privilege) ON *.* TO it")
+        // ER_NO_SUCH_TABLE, ER_BAD_DB_ERROR
+        case (.read, 1146), (.read, 1049): return nil
+        case (.read(let scope), _) where error.isAccessDenied:
+            let detail = scope.table == nil ? "" : " (\(error.text))"
+            return ReplyError(
+                .adminRefused,
+                "\(user) may not verify \(scope.displayName): it lacks SELECT on it\(detail); GRANT SELECT ON \(scope.grantTarget) TO it")
+        case (.operateCluster, _), (.killOthers, _), (.read, _): return error.reply
+        }
+    }
+}

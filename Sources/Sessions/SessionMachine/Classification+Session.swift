@@ -1,0 +1,75 @@
+package import StatementGate
+
+/// The properties of a statement that routing and transaction tracking depend on.
+extension Classification {
+    private static let readOnlyClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.session), StatementClasses(.transaction)]
+    private static let classesWithoutRows: StatementClasses = [
+        StatementClasses(.write), StatementClasses(.tableDefinition), StatementClasses(.drop), StatementClasses(.databaseDefinition),
+        StatementClasses(.accounts),
+    ]
+
+    /// The classification of a request that changes nothing whatever its text is, such as a prepare or a fetch.
+    package static let effectless: Classification = {
+        var kind = Classification()
+        (kind.classes, kind.statementCount) = (StatementClasses(.read), 1)
+        return kind
+    }()
+
+    /// Whether it may change data, or takes locks as a write does.
+    package var isWrite: Bool { !classes.isSubset(of: Self.readOnlyClasses) }
+
+    var writesOrControlsTransaction: Bool { isWrite || transaction != nil }
+
+    /// A function or a prepared statement may change data although the text looks like a query.
+    var mayChangeData: Bool { transaction == nil && (isWrite || !facts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared])) }
+
+    /// Whether a commit may be part of it. Such a statement may wait for a quorum, and must not be broken off.
+    package var mayCommit: Bool {
+        writesOrControlsTransaction || !facts.isDisjoint(with: [.callsFunction, .callsRoutine, .implicitlyCommits, .executesPrepared])
+    }
+
+    /// Whether its reply may reveal data without waiting for a commit, as the reply of a read or a procedure does.
+    var mayShowData: Bool {
+        transaction == nil && (!classes.isSubset(of: Self.classesWithoutRows) || !facts.isDisjoint(with: [.callsRoutine, .executesPrepared]))
+    }
+
+    /// A routine may assign the variables that are its arguments.
+    var assignsUserVariable: Bool {
+        !facts.isDisjoint(with: [.setsUserVariable, .assignsUserVariable]) || facts.isSuperset(of: [.callsRoutine, .readsUserVariable])
+    }
+
+    var beginsWriteTransaction: Bool { transaction == .begin(readOnly: false) || transaction == .setAutocommit(false) }
+
+    /// Whether the client means the following statements to run in a transaction that this one begins.
+    var opensTransaction: Bool {
+        switch transaction {
+        case .begin?, .setAutocommit(false)?, .xa?, .commit(chain: true)?, .rollback(chain: true)?: true
+        case .commit(chain: false)?, .rollback(chain: false)?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setAutocommit(true)?,
+            .setCharacteristics?, nil:
+            false
+        }
+    }
+
+    var endsWithoutCommit: Bool { rollsBack || transaction == .rollbackToSavepoint || transaction == .begin(readOnly: true) }
+
+    /// Whether it may commit the open transaction.
+    package var mayEndInCommit: Bool {
+        if !facts.isDisjoint(with: [.implicitlyCommits, .callsRoutine, .executesPrepared]) || classes.contains(.opaque) { return true }
+        if classes.contains(.transaction), statementCount > 1 || transaction == nil { return true }
+        return transaction?.commits ?? false
+    }
+
+    package var endsTransaction: Bool { if case .commit? = transaction { true } else { rollsBack } }
+
+    var rollsBack: Bool { if case .rollback? = transaction { true } else { false } }
+}
+
+extension TransactionVerb {
+    /// Whether it commits the open transaction.
+    package var commits: Bool {
+        switch self {
+        case .begin, .commit, .setAutocommit(true), .xa: true
+        case .rollback, .savepoint, .rollbackToSavepoint, .releaseSavepoint, .setAutocommit(false), .setCharacteristics: false
+        }
+    }
+}

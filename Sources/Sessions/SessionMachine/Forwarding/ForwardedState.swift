@@ -1,0 +1,37 @@
+package import ClusterModel
+import StatementGate
+
+/// The state that a slave's session has on the master, and the settings that any new connection of the session must replay.
+package struct ForwardedState {
+    private static let settingsMax = 256
+
+    /// The session's SET statements, in order.
+    var settings: [[UInt8]] = []
+    /// Whether the session switched autocommit off in a statement of its own, which can be replayed between transactions.
+    var isAutocommitOff = false
+    /// The position of the session's last write on the master.
+    package internal(set) var lastWrite = Position.start
+    /// The pins that the master reported with its last reply.
+    package internal(set) var pins: PinReasons = []
+    /// The lexical mode that the master reported with its last reply.
+    var mode: LexicalMode?
+    var prepared = PreparedStatements()
+    /// Whether the session has set a variable or a database on the master only.
+    var hasDiverged = false
+    /// Whether the open transaction may have changed data.
+    var hasWritten = false
+    /// Whether state was lost with the connection and no reply has reported that yet.
+    var isLossUnreported = false
+
+    /// Whether reads must go to the master too, because only the master has the session's state.
+    var isPinned: Bool { isLossUnreported || isAutocommitOff || !exclusivePins.isEmpty }
+    /// The state that exists on the master only. Last values matter only to the statements that read them.
+    var exclusivePins: PinReasons { pins.subtracting([.variables, .lastValues]).union(hasDiverged ? .variables : []) }
+    /// Whether closing the connection would lose state that cannot be replayed.
+    var hasUnreplayableState: Bool { !exclusivePins.isEmpty && !(isAutocommitOff && exclusivePins == .autocommitOff) }
+    /// Whether the master may have an insert ID, a sequence value or a GTID of this session.
+    var hasLastValues: Bool { lastWrite > .start || pins.contains(.lastValues) }
+    var canRecordSetting: Bool { settings.count < Self.settingsMax }
+
+    mutating func connectionClosed() { (pins, mode, prepared, hasDiverged, hasWritten) = ([], nil, PreparedStatements(), false, false) }
+}

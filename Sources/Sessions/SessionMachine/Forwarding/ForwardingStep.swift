@@ -1,0 +1,80 @@
+package import ClusterModel
+package import MySQLProtocol
+
+/// One request on a session's connection to the master.
+package enum ForwardingStep {
+    // These steps bring the connection up to the session's state.
+    case greeting
+    case login
+    case options(LoginOptions, isDriver: Bool)
+    case database([UInt8])
+    case setting([UInt8])
+    case autocommitOff
+    case consistency(ReadConsistency)
+
+    /// The ID that the client gave to the next statement's transaction.
+    case transactionID(TransactionID)
+    /// The ID that the node gives to the open transaction before its COMMIT.
+    case commitID(TransactionID)
+    case statement(Statement)
+    case closeCursor(UInt32)
+    /// `.outcome`. If the node asks for itself, the client does not see the reply.
+    case outcome(TransactionID, isForClient: Bool)
+
+    /// Whether the reply goes to the client.
+    var isRelayed: Bool {
+        switch self {
+        case .statement, .closeCursor: true
+        case .outcome(_, let isForClient): isForClient
+        case .greeting, .login, .options, .database, .setting, .autocommitOff, .consistency, .transactionID, .commitID: false
+        }
+    }
+
+    /// Whether it is the client's request or is meaningless without it.
+    var belongsToRequest: Bool {
+        switch self {
+        case .transactionID, .commitID: true
+        case .greeting, .login, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome: isRelayed
+        }
+    }
+}
+
+/// The part of a session's state that its connection to the master has received.
+struct ReplayProgress {
+    private var isGreeted = false
+    private var database: [UInt8]?
+    private(set) var settingCount = 0
+    private var options = LoginOptions()
+    private var isDriver = false
+    private var isLinearizable = false
+    var isAutocommitOff = false
+
+    func openingSteps(hasAccount: Bool) -> [ForwardingStep] { isGreeted ? [] : hasAccount ? [.greeting, .login] : [.greeting] }
+
+    /// Returns the steps that the connection lacks, after the opening ones.
+    func steps(to client: ForwardingMachine.Client, _ session: ForwardedState, _ consistency: ReadConsistency) -> [ForwardingStep] {
+        var steps: [ForwardingStep] = []
+        if client.options != options || client.isDriver != isDriver { steps.append(.options(client.options, isDriver: client.isDriver)) }
+        if let wanted = client.database, wanted != database { steps.append(.database(wanted)) }
+        steps += session.settings[settingCount...].map { .setting($0) }
+        if session.isAutocommitOff, !isAutocommitOff { steps.append(.autocommitOff) }
+        // A master satisfies the other consistency levels anyway.
+        if (consistency == .linearizable) != isLinearizable { steps.append(.consistency(consistency)) }
+        return steps
+    }
+
+    /// The master lost the session's database connection, and kept only the login and the options.
+    mutating func databaseStateLost() { (database, settingCount, isAutocommitOff) = (nil, 0, false) }
+
+    mutating func succeeded(_ step: ForwardingStep) {
+        switch step {
+        case .greeting: isGreeted = true
+        case .options(let options, let isDriver): (self.options, self.isDriver) = (options, isDriver)
+        case .autocommitOff: isAutocommitOff = true
+        case .database(let name): database = name
+        case .setting: settingCount += 1
+        case .consistency(let level): isLinearizable = level == .linearizable
+        case .login, .transactionID, .commitID, .statement, .closeCursor, .outcome: break
+        }
+    }
+}

@@ -1,0 +1,38 @@
+import ClusterModel
+
+/// `SELECT MASTER_GTID_WAIT('0-1-5', 2)` on the master, which the node answers itself.
+///
+/// MariaDB waits only for replicated transactions, so it would never see one of its own. An application that carries a position from one
+/// node to another cannot know which node is the master.
+struct GTIDWait: Equatable {
+    private static let prefix = Array("select master_gtid_wait".utf8)
+    private static let bytesMax = 200
+    private static let secondsMax = 86_400.0
+
+    let position: Position
+    let milliseconds: Int
+    /// The call as the client wrote it, which is the column's name.
+    private let call: ArraySlice<UInt8>
+
+    /// Returns nil for any other statement.
+    init?(_ sql: [UInt8]) {
+        let count = Self.prefix.count
+        guard sql.count > count, sql.count <= Self.bytesMax, sql[7] | 0x20 == Self.prefix[7],
+            zip(sql, Self.prefix).allSatisfy({ $0 | 0x20 == $1 | 0x20 })
+        else { return nil }
+        let rest = String(decoding: sql[count...], as: UTF8.self).split(separator: ";", omittingEmptySubsequences: true).first ?? ""
+        let trimmed = rest.filter { $0 != " " }
+        guard trimmed.first == "(", trimmed.last == ")" else { return nil }
+        let values = trimmed.dropFirst().dropLast().split(separator: ",", omittingEmptySubsequences: false)
+        guard let text = values.first, text.count > 2, text.first == text.last, "'\"".contains(text.first ?? "-"), values.count <= 2,
+            let gtid = GTID(text.dropFirst().dropLast())
+        else { return nil }
+        guard let seconds = values.count == 1 ? Self.secondsMax : Double(values[1]), seconds >= 0 else { return nil }
+        position = Position(gtid)
+        milliseconds = Int(min(seconds, Self.secondsMax) * 1000)
+        call = sql["select ".utf8.count..<(count + rest.utf8.count)]
+    }
+
+    /// A query that returns the function's result.
+    func query(isReached: Bool) -> [UInt8] { Array("SELECT \(isReached ? 0 : -1) AS `".utf8) + call + [UInt8(ascii: "`")] }
+}

@@ -1,0 +1,61 @@
+package import ClusterModel
+package import StatementGate
+
+/// The facts outside a session that its decisions depend on, at the time of one event.
+package struct SessionContext {
+    package var node: NodeConditions
+    package var connection: LocalConnection
+    /// The position that this node's database has applied.
+    package var applied: Position
+    /// The number of the last request that the client has sent.
+    package var lastRequest: UInt64
+    package var nowMs: Int
+
+    package init(node: NodeConditions, connection: LocalConnection, applied: Position, lastRequest: UInt64, nowMs: Int) {
+        (self.node, self.connection, self.applied, self.lastRequest, self.nowMs) = (node, connection, applied, lastRequest, nowMs)
+    }
+}
+
+/// The node's role, availability and limits.
+package struct NodeConditions {
+    package var role = Role.slave
+    /// How often the node has become master or stopped being master.
+    package var roleChanges = 0
+    package var knowsMaster = false
+    package var isStopping = false
+    /// Whether the node has served clients before. Only then do statements wait for a master.
+    package var wasReady = false
+    /// Whether a switchover makes new writes wait.
+    package var holdsWrites = false
+    /// Whether reads work, which an error for a write then mentions.
+    package var servesReads = false
+    /// The reason why the local database cannot run statements now.
+    package var notReady: ReplyError?
+    /// The reason why the node serves no data at all: it is a witness, or it was removed.
+    package var dataRefusal: ReplyError?
+    /// The reason why a write could not reach a quorum now.
+    package var writeRefusal: ReplyError?
+    package var defaultAutocommit = true
+    /// `failover.clientWaitMs`
+    package var clientWaitMs = 0
+    /// `session.readYourWritesMs`
+    package var readWaitMs = 0
+
+    package init() {}
+}
+
+/// The session's connection to the local database.
+package struct LocalConnection {
+    package enum Status { case unpinned, pinned, pinnedButClosed }
+
+    package var status = Status.unpinned
+    /// Whether a second, privileged connection holds server-wide locks for the session.
+    package var holdsServerLocks = false
+    /// Whether `sql_auto_is_null` is on, so that any query may ask for the last inserted row.
+    package var findsLastInsertedRow = false
+    /// Whether the open transaction has an ID.
+    package var hasTransactionID = false
+    package var mode = LexicalMode.standard
+
+    package init() {}
+}

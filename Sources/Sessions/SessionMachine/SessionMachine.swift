@@ -1,0 +1,428 @@
+package import ClusterModel
+package import MySQLProtocol
+import StatementGate
+
+/// Decides what happens to each statement of a session: whether it runs, where, after which wait, and what a failure means.
+///
+///     idle ─► classifying ─► (confirming ─► awaitingPosition ─► checkingStaleness) ─► executing ─► idle
+///                 ▲                                                                     ├─► resolvingCommit ─► idle
+///                 └───────────────────── backingOff ◄──────── no master yet ────────────┘
+///
+/// Each statement ends with exactly one `Action.reply`. An event that does not fit the phase is ignored.
+package struct SessionMachine {
+    package enum Action {
+        /// Run the gate on this text, then call `classified`.
+        case classify([UInt8], StatementForm)
+        /// Call `backoffEnded` after this time.
+        case backOff(milliseconds: Int)
+        /// Ask the master for its commit position, then call `positionConfirmed`.
+        case confirmPosition
+        /// Wait until the local database has applied the position, then call `waitEnded`.
+        case awaitPosition(Position, timeoutMs: Int)
+        /// Ask the node how stale its data may be, then call `stalenessMeasured`.
+        case measureStaleness
+        /// Ask the node why it is not ready, then call `unavailabilityExplained`.
+        case explainUnavailability
+        /// Have the server parse the text without running it, then call `syntaxChecked`.
+        case checkSyntax([UInt8])
+        /// Run the statement, then call `executed`.
+        case execute(Execution)
+        /// Find out after this time whether the transaction committed, then call `commitLookedUp`.
+        case lookUpCommit(TransactionID, afterMs: Int)
+        case adjust(SessionState.Adjustment)
+        case reply(Reply)
+    }
+
+    package enum Reply: Equatable {
+        /// The executor has written the reply.
+        case written
+        case error(ReplyError)
+        case ok(ResultEnd)
+        /// The node answers the statement itself.
+        case answer(NodeQuery)
+    }
+
+    private enum Phase {
+        case idle, classifying, backingOff
+        case confirming(Statement, lastRequest: UInt64, roleChanges: Int)
+        case awaitingPosition(Statement, Position, roleChanges: Int)
+        case awaitingGTID(Statement, GTIDWait)
+        case checkingStaleness(Statement)
+        case explainingUnavailability(Statement, ReplyError)
+        case checkingSyntax(ReplyError)
+        case executing(Statement, Execution.Location)
+        case resolvingCommit(Statement, LostCommit)
+        case closed
+    }
+
+    /// The progress of the current statement, across its attempts.
+    private struct Request {
+        var sql: [UInt8] = []
+        var form = StatementForm.text
+        var number: UInt64 = 0
+        var id: TransactionID?
+        /// The statement waits for a master until this time.
+        var deadlineMs = 0
+        var isFirstAttempt = true
+        var hasLocalCursor = false
+        /// Whether it may write on this node as master.
+        var mayWrite = false
+        /// For a SET that the master must repeat: the lexical mode before it.
+        var modeBeforeSetting: LexicalMode?
+        var unknownTableError: ReplyError?
+    }
+
+    private static let backoffMs = 20
+
+    package var state: SessionState
+    package var reads = ReadPolicy()
+    private var phase = Phase.idle
+    private var request = Request()
+    private var killedRequest: UInt64?
+
+    package init(roleChanges: Int) { state = SessionState(roleChanges: roleChanges) }
+
+    /// Whether the current statement may write on this node, so that a change of master would break it off.
+    package var isWriting: Bool { request.mayWrite }
+    package var isFirstAttempt: Bool { request.isFirstAttempt }
+
+    // MARK: Events
+
+    /// - Parameters:
+    ///   - number: the request's number in the client's stream.
+    ///   - hasLocalCursor: for a fetch, whether the local connection has that cursor.
+    package mutating func statementReceived(
+        _ sql: [UInt8], _ form: StatementForm, number: UInt64, hasLocalCursor: Bool = false, _ context: SessionContext
+    ) -> [Action] {
+        guard case .idle = phase else { return [] }
+        request = Request(sql: sql, form: form, number: number, deadlineMs: context.nowMs + context.node.clientWaitMs, hasLocalCursor: hasLocalCursor)
+        if form.runsText { request.id = state.ids.takeNext() }
+        return attempt(context)
+    }
+
+    package mutating func backoffEnded(_ context: SessionContext) -> [Action] {
+        guard case .backingOff = phase else { return [] }
+        return attempt(context)
+    }
+
+    package mutating func classified(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
+        guard case .classifying = phase else { return [] }
+        if let sql = verdict.statement?.sql { request.sql = sql }
+        if killedRequest == request.number { request.deadlineMs = 0 }
+        if request.isFirstAttempt {
+            switch state.fateAfterLoss(of: verdict.statement?.kind) {
+            case .run: break
+            case .refuse(let error): return fail(error)
+            case .switchAutocommitOff:
+                request.sql = Statement.autocommitOff
+                return attempt(context)
+            }
+        }
+        var context = context
+        let change = state.followNode(context.node, &context.connection, before: verdict.statement?.kind ?? Classification())
+        let actions = change.error.map { fail($0) } ?? admit(verdict, context)
+        return change.adjustments.isEmpty ? actions : change.adjustments.map(Action.adjust) + actions
+    }
+
+    package mutating func positionConfirmed(_ result: Result<Position, ReplyError>, _ context: SessionContext) -> [Action] {
+        guard case .confirming(let statement, let lastRequest, let roleChanges) = phase else { return [] }
+        guard context.node.roleChanges == roleChanges else { return attemptAgain(context) }
+        switch result {
+        case .failure(let error): return backOff(context) ?? fail(error)
+        case .success(let position):
+            reads.confirmed(position, lastRequest: lastRequest, roleChanges: roleChanges)
+            return read(statement, context)
+        }
+    }
+
+    package mutating func waitEnded(isReached: Bool, _ context: SessionContext) -> [Action] {
+        if case .awaitingGTID(let statement, let wait) = phase {
+            return runLocally(Statement(wait.query(isReached: isReached), statement.kind), context)
+        }
+        guard case .awaitingPosition(let statement, let position, let roleChanges) = phase else { return [] }
+        guard context.node.roleChanges == roleChanges else { return attemptAgain(context) }
+        return isReached ? readIfFresh(statement, context) : fail(reads.timeoutError(waitingFor: position, context))
+    }
+
+    /// - Parameter milliseconds: nil if the node has not heard from a master yet.
+    package mutating func stalenessMeasured(_ milliseconds: Int?, _ context: SessionContext) -> [Action] {
+        guard case .checkingStaleness(let statement) = phase else { return [] }
+        return reads.stalenessError(milliseconds).map { fail($0) } ?? runLocally(statement, context)
+    }
+
+    package mutating func unavailabilityExplained(_ current: ReplyError?) -> [Action] {
+        guard case .explainingUnavailability(let statement, let earlier) = phase else { return [] }
+        return refuse(statement, current ?? earlier)
+    }
+
+    /// Applications know the server's syntax errors, so such an error replaces the gate's.
+    package mutating func syntaxChecked(serverError: ReplyError?, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+        guard case .checkingSyntax(let gateError) = phase else { return [] }
+        let code: ReplyError.Code? = if case .failed(let code) = outcome { code } else { nil }
+        let adjustments = state.failedLocally(.effectless, refusal: code, role: context.node.role)
+        // ER_PARSE_ERROR, ER_ILLEGAL_VALUE_FOR_TYPE
+        let replaces = [.database(1064), .database(1367), .node(.connectionLost)].contains(serverError?.code)
+        return adjustments.map(Action.adjust) + fail(replaces ? serverError ?? gateError : gateError)
+    }
+
+    package mutating func executed(_ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+        guard case .executing(let statement, let location) = phase else { return [] }
+        switch location {
+        case .local: return ranLocally(statement, outcome, context)
+        case .master: return ranOnMaster(statement, outcome, context)
+        }
+    }
+
+    /// - Parameter outcome: nil if no node could say.
+    package mutating func commitLookedUp(_ outcome: TransactionOutcome?, _ context: SessionContext) -> [Action] {
+        guard case .resolvingCommit(let statement, let commit) = phase else { return [] }
+        switch commit.resolution(outcome, nowMs: context.nowMs, isStopping: context.node.isStopping) {
+        case .askAgain(let delayMs): return [.lookUpCommit(commit.id, afterMs: delayMs)]
+        case .committed(let gtid):
+            state.master.commitResolved(lostOtherState: commit.lostOtherState)
+            return succeed(at: gtid.map { Position($0) } ?? context.applied)
+        case .rolledBack:
+            state.master.commitResolved(lostOtherState: commit.lostOtherState)
+            return fail(.commitRolledBack)
+        case .unknown:
+            state.forwardingEnded(.connectionLost, statement.kind)
+            return fail(.masterConnectionLost)
+        }
+    }
+
+    /// A killed request that has not run yet never runs.
+    package mutating func killed(request number: UInt64) { killedRequest = number }
+
+    /// The wait that `Action.awaitPosition` began was cancelled by a KILL.
+    package mutating func waitInterrupted() -> [Action] {
+        switch phase {
+        case .awaitingPosition, .awaitingGTID: fail(.interrupted)
+        case .idle, .classifying, .backingOff, .confirming, .checkingStaleness, .explainingUnavailability, .checkingSyntax, .executing,
+            .resolvingCommit, .closed:
+            []
+        }
+    }
+
+    package mutating func clientLeft() { (phase, request) = (.closed, Request()) }
+
+    // MARK: Admission
+
+    private mutating func attempt(_ context: SessionContext) -> [Action] {
+        if case .fetch(let cursor) = request.form { return fetch(cursor, context) }
+        if let refusal = context.node.dataRefusal { return fail(refusal) }
+        if case .fieldList = request.form {
+            let statement = Statement(request.sql, .effectless, form: .fieldList)
+            return state.master.session.isPinned ? forward(statement) : read(statement, context)
+        }
+        if context.node.isStopping { return fail(.shuttingDown) }
+        phase = .classifying
+        return [.classify(request.sql, request.form)]
+    }
+
+    private mutating func attemptAgain(_ context: SessionContext) -> [Action] {
+        (request.isFirstAttempt, request.modeBeforeSetting) = (false, nil)
+        return attempt(context)
+    }
+
+    /// Waits for a master. Returns nil if the statement may not wait any longer.
+    ///
+    /// A forwarded session waits only during a switchover or after a local refusal. Otherwise its slave looks for the new master.
+    private mutating func backOff(_ context: SessionContext, wasRefusedLocally: Bool = false) -> [Action]? {
+        let node = context.node
+        guard context.nowMs < request.deadlineMs, !node.isStopping, node.wasReady, !state.isForwarded || node.holdsWrites || wasRefusedLocally
+        else { return nil }
+        (phase, request.isFirstAttempt, request.modeBeforeSetting) = (.backingOff, false, nil)
+        return [.backOff(milliseconds: Self.backoffMs)]
+    }
+
+    private mutating func fetch(_ cursor: StatementCursor, _ context: SessionContext) -> [Action] {
+        let statement = Statement([], .effectless, form: request.form)
+        if state.local.pins.contains(.cursors), request.hasLocalCursor { return runLocally(statement, context) }
+        return context.node.role == .slave && state.master.session.pins.contains(.cursors) ? forward(statement) : fail(.noCursor(cursor.statement))
+    }
+
+    private mutating func admit(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
+        if let actions = dropTemporaryTables(verdict, context) { return actions }
+        if let error = verdict.refusal {
+            // While there is no master, this node may be about to become it.
+            if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
+            guard state.wantsSyntaxCheck(of: request.sql, refusedWith: error) else { return fail(error) }
+            phase = .checkingSyntax(error)
+            return [.checkSyntax(request.sql)]
+        }
+        guard var statement = verdict.statement else { preconditionFailure("the gate refuses a text that it cannot classify") }
+        switch verdict.otherReading {
+        case .failure(let error)?: return fail(error)
+        case .success(let other)?: if other.kind.isWrite { statement = other }
+        case nil: break
+        }
+        if let query = state.nodeQuery(statement) { return reply(.answer(query)) }
+        if request.isFirstAttempt, let error = state.checkTransactionID(request.id, statement.kind, role: context.node.role) { return fail(error) }
+        // This follows the ID check, so that the rest of a transaction cannot run without the ID of a killed statement.
+        if isKilled(statement) { return fail(.interrupted) }
+        let adjustments = state.applyDefaultAutocommit(before: statement, context)
+        let actions = dispatch(statement, context)
+        return adjustments.isEmpty ? actions : adjustments.map(Action.adjust) + actions
+    }
+
+    /// A slave's client may drop its own temporary tables, which are on the master. The master runs the statement as DROP TEMPORARY TABLE,
+    /// which can drop no other table.
+    private mutating func dropTemporaryTables(_ verdict: GateVerdict, _ context: SessionContext) -> [Action]? {
+        guard let statement = verdict.statement, let names = statement.kind.droppedTables else { return nil }
+        switch context.node.role {
+        case .slave:
+            let mayHaveThem = !state.isForwarded && !state.local.inTransaction && state.master.session.pins.mayHaveTemporaryTables
+            return mayHaveThem ? forward(statement) : nil
+        case .master:
+            guard state.isForwarded, state.local.pins.mayHaveTemporaryTables, let refusal = verdict.refusal else { return nil }
+            request.unknownTableError = ReplyError(.dropRefused, "\(refusal.text); this session has no temporary table of that name")
+            request.sql = Array("DROP TEMPORARY TABLE ".utf8) + statement.sql[names]
+            return attemptAgain(context)
+        }
+    }
+
+    /// A statement that begins or ends a transaction only stops waiting, because the statements after it depend on its result.
+    private func isKilled(_ statement: Statement) -> Bool { killedRequest == request.number && statement.kind.transaction == nil }
+
+    private mutating func dispatch(_ statement: Statement, _ context: SessionContext) -> [Action] {
+        if let target = statement.kind.killTarget {
+            guard target.isEmpty else { return reply(.answer(.kill(Array(statement.sql[target])))) }
+            // Only the session's connection can evaluate a target that is an expression.
+            let sql = Array("KILL SOFT ".utf8) + statement.sql[target.lowerBound...]
+            return runLocally(Statement(sql, statement.kind, form: statement.form), context)
+        }
+        switch StatementRouter(session: state, consistency: reads.consistency, context: context).route(statement) {
+        case .local:
+            request.mayWrite = context.node.role == .master && statement.kind.writesOrControlsTransaction
+            return runLocally(statement, context)
+        case .consistentRead:
+            request.mayWrite = context.node.role == .master && statement.kind.writesOrControlsTransaction
+            return read(statement, context)
+        case .localAndReplayedOnMaster:
+            request.modeBeforeSetting = context.connection.mode
+            return read(statement, context)
+        case .master: return forward(statement)
+        case .afterSwitchover: return backOff(context) ?? refuse(statement, .switchoverInProgress)
+        case .afterPosition(let wait):
+            phase = .awaitingGTID(statement, wait)
+            return [.awaitPosition(wait.position, timeoutMs: wait.milliseconds)]
+        case .lostWithFormerMaster:
+            state.formerMasterLost(before: statement.kind)
+            return [.adjust(.closeMasterConnection)] + fail(.masterStateLost)
+        case .backToSlave:
+            state.ids.transactionMoved()
+            return fail(.noLongerMaster)
+        case .refused(let error): return fail(error)
+        }
+    }
+
+    // MARK: Execution
+
+    /// Runs a statement locally once the local data is as recent as the session's consistency level requires.
+    private mutating func read(_ statement: Statement, _ context: SessionContext) -> [Action] {
+        let roleChanges = context.node.roleChanges
+        guard let position = reads.position(forRequest: request.number, lastWrite: state.master.session.lastWrite, roleChanges: roleChanges) else {
+            phase = .confirming(statement, lastRequest: context.lastRequest, roleChanges: roleChanges)
+            return [.confirmPosition]
+        }
+        guard context.applied < position else { return readIfFresh(statement, context) }
+        phase = .awaitingPosition(statement, position, roleChanges: roleChanges)
+        return [.awaitPosition(position, timeoutMs: context.node.readWaitMs)]
+    }
+
+    private mutating func readIfFresh(_ statement: Statement, _ context: SessionContext) -> [Action] {
+        guard reads.maxStalenessMs != nil, !state.local.inTransaction else { return runLocally(statement, context) }
+        phase = .checkingStaleness(statement)
+        return [.measureStaleness]
+    }
+
+    private mutating func runLocally(_ statement: Statement, _ context: SessionContext) -> [Action] {
+        if isKilled(statement) { return fail(.interrupted) }
+        if let error = context.node.notReady {
+            if let wait = backOff(context) { return wait }
+            phase = .explainingUnavailability(statement, error)
+            return [.explainUnavailability]
+        }
+        let statement = statement.form.isPreparation ? Statement(statement.sql, .effectless, form: .preparation) : statement
+        var execution = Execution(statement: statement, location: .local, unknownTableError: request.unknownTableError.take())
+        do throws(ReplyError) {
+            execution.idPlan = try state.willRunLocally(statement.kind, id: request.id, role: context.node.role)
+        } catch {
+            return fail(error)
+        }
+        phase = .executing(statement, .local)
+        return [.execute(execution)]
+    }
+
+    private mutating func forward(_ statement: Statement) -> [Action] {
+        phase = .executing(statement, .master)
+        return [.execute(state.willForward(statement, id: request.id, consistency: reads.consistency))]
+    }
+
+    private mutating func ranLocally(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+        let (refusal, ending): (ReplyError.Code?, Reply)
+        switch outcome {
+        case .succeeded:
+            state.succeededLocally(statement, role: context.node.role)
+            if let before = request.modeBeforeSetting, !statement.form.isPreparation {
+                state.master.settingMade(statement.sql, newMode: context.connection.mode == before ? nil : context.connection.mode)
+            }
+            return reply(.written)
+        case .failed(let code): (refusal, ending) = (code, .written)
+        case .rejected(let error):
+            // The database refused a write because of its role. A node that has been a slave throughout would only be refused again.
+            let mayHaveChanged = context.node.role == .master || context.node.roleChanges != state.roleChanges
+            if mayHaveChanged, let wait = backOff(context, wasRefusedLocally: true) { return wait }
+            (refusal, ending) = (error.code, .error(error))
+        case .masterUnreachable, .stateLost, .connectionLost, .commitInDoubt: preconditionFailure("only forwarding ends like this")
+        }
+        let adjustments = state.failedLocally(statement.kind, refusal: refusal, role: context.node.role)
+        if context.connection.hasTransactionID || !statement.kind.beginsWriteTransaction && !state.local.inTransaction {
+            state.ids.transactionMoved()
+        }
+        return adjustments.map(Action.adjust) + reply(ending)
+    }
+
+    private mutating func ranOnMaster(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+        state.forwarded(statement, id: request.id, outcome)
+        switch outcome {
+        case .masterUnreachable: if let wait = backOff(context) { return wait }
+        case .commitInDoubt(let id, let lostOtherState):
+            let commit = LostCommit(id: id, lostOtherState: lostOtherState, deadlineMs: context.nowMs + context.node.clientWaitMs)
+            phase = .resolvingCommit(statement, commit)
+            return [.lookUpCommit(id, afterMs: 0)]
+        case .succeeded, .failed, .rejected, .connectionLost, .stateLost: break
+        }
+        state.forwardingEnded(outcome, statement.kind)
+        return switch outcome {
+        case .succeeded, .failed: reply(.written)
+        case .rejected(let error): fail(error)
+        case .masterUnreachable(let reason): fail(.masterUnreachable(reason, servesReads: context.node.servesReads))
+        case .connectionLost, .commitInDoubt: state.lossCompletes(statement.kind) ? succeed(at: context.applied) : fail(.masterConnectionLost)
+        case .stateLost: state.lossCompletes(statement.kind) ? succeed(at: context.applied) : fail(.masterStateLost)
+        }
+    }
+
+    // MARK: Replies
+
+    /// Refuses a statement. If it was to begin a transaction, the statements that follow it are refused too.
+    private mutating func refuse(_ statement: Statement, _ error: ReplyError) -> [Action] {
+        state.refusedLocally(statement.kind, error.code)
+        return fail(error)
+    }
+
+    private mutating func fail(_ error: ReplyError) -> [Action] {
+        var error = error
+        if error.code == .node(.connectionLost), state.loss?.isCleanRollback == true { error.isRolledBack = true }
+        return reply(.error(error))
+    }
+
+    private mutating func succeed(at position: Position) -> [Action] {
+        reply(.ok(ResultEnd(status: state.master.session.isAutocommitOff ? [] : .autocommit, position: position)))
+    }
+
+    private mutating func reply(_ reply: Reply) -> [Action] {
+        (phase, request) = (.idle, Request())
+        return [.reply(reply)]
+    }
+}

@@ -1,0 +1,168 @@
+package import ClusterModel
+package import StatementGate
+
+/// The state that a session has in this node's own database.
+package struct LocalState {
+    /// The state that belongs to one connection. It is set aside while a statement runs on a privileged connection.
+    package struct ConnectionState {
+        package var pins: PinReasons = []
+        fileprivate var features: TransactionFeatures = []
+        fileprivate var hasWritten = false
+
+        package init(pins: PinReasons = []) { self.pins = pins }
+    }
+
+    /// Whether the open transaction still has the ID that the client gave it.
+    package enum IDStatus: Equatable {
+        case intact
+        /// An error may have rolled the transaction back. The server reports that only with its next reply.
+        case inDoubt(TransactionID)
+        /// The ID could not be stored or was rolled back. Every statement but ROLLBACK gets this error.
+        case broken(ReplyError)
+    }
+
+    private static let pinningFacts: [(SessionFacts, PinReasons)] = [
+        ([.setsSessionVariable, .setsUserVariable], .variables),
+        // A procedure may assign any user variable.
+        ([.assignsUserVariable, .callsRoutine], .assignedVariables),
+        (.temporaryTable, .temporaryTables), (.prepares, .prepared), (.locksTables, .tableLocks), (.advisoryLock, .advisoryLocks),
+        (.opensHandler, .handlers), (.beginsBackup, .backupStage), (.locksForBackup, .backupLock),
+        // These values cannot be copied to another connection, and a client that read one will read it again.
+        ([.advancesSequence, .readsLastGTID], .lastValues),
+    ]
+    private static let unpinningFacts: [(SessionFacts, PinReasons)] = [
+        (.unlocksTables, .tableLocks), (.endsBackup, .backupStage), (.unlocksForBackup, .backupLock),
+    ]
+    private static let dataClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
+
+    private var connection = ConnectionState()
+    package private(set) var idStatus = IDStatus.intact
+    package private(set) var prepared = PreparedStatements()
+    /// The SET statements that the session's next connection must run first. Nil unless the session gave up a connection with settings.
+    package private(set) var settingsToReplay: [[UInt8]]?
+    /// Whether the node cannot repeat the session's login, so that the session ends with its connection.
+    package private(set) var isBoundToLogin = false
+    package private(set) var hasRunStatement = false
+    package var database: [UInt8]?
+    /// The value that LAST_INSERT_ID() must have on any connection that the session uses.
+    package var lastInsertID: UInt64 = 0
+    package var lastGTID: GTID?
+    private var hasUnreplayableSettings = false
+    private var lastWasWrite = false
+    /// The state of lost connections that has not been reported yet.
+    private var lost: PinReasons = []
+
+    package var pins: PinReasons { connection.pins }
+    package var inTransaction: Bool { pins.contains(.transaction) }
+    /// Whether the open transaction has changed data.
+    package var hasWritten: Bool { connection.hasWritten }
+    var features: TransactionFeatures { connection.features }
+    var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOff) ?? false }
+    /// Whether settings that can be replayed are the only reason for the pin.
+    var isPinnedOnlyBySettings: Bool { !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings }
+
+    // MARK: Statements
+
+    /// The database ran the statement, with or without success.
+    package mutating func ran(_ kind: Classification, isDriver: Bool) {
+        let facts = kind.facts
+        lastWasWrite = kind.isWrite
+        connection.features.ran(kind)
+        if kind.transaction == .setCharacteristics { connection.pins.insert(.variables) }
+        guard !facts.isEmpty else { return }
+        if isDriver, facts.contains(.readsConnectionID) { connection.pins.insert(.connectionID) }
+        if facts.contains(.setsUserVariable) { hasUnreplayableSettings = true }
+        for (fact, pin) in Self.pinningFacts where !facts.isDisjoint(with: fact) { connection.pins.insert(pin) }
+        for (fact, pin) in Self.unpinningFacts where facts.contains(fact) { connection.pins.remove(pin) }
+    }
+
+    /// Follows `ran`. Returns whether the statement may have left state in the connection that does not pin the session.
+    ///
+    /// - Parameter changedSession: whether the server reported a change of session state.
+    package mutating func succeeded(_ kind: Classification, changedSession: Bool) -> Bool {
+        // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its variables.
+        let isHiddenChange = changedSession && kind.classes.isSubset(of: Self.dataClasses) && pins.isSubset(of: .lastValues)
+        let restoresItself = kind.facts.contains(.setsForStatement)
+        if isHiddenChange, !restoresItself { connection.pins.insert(.assignedVariables) }
+        prepared.applied(kind)
+        if kind.facts.contains(.deallocates), prepared.isEmpty { connection.pins.remove(.prepared) }
+        return isHiddenChange && restoresItself
+    }
+
+    /// Follows `ran`. LOCK TABLES releases the earlier locks before it fails, unless it could not be parsed (error 1064).
+    package mutating func failed(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
+        if kind.facts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
+    }
+
+    package mutating func tableLocksReleased() { connection.pins.remove(.tableLocks) }
+
+    package mutating func statementEnded() { hasRunStatement = true }
+
+    /// The server reported the connection's status after a statement.
+    package mutating func statusReported(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, hasTransactionID: Bool) {
+        connection.pins.subtract([.transaction, .autocommitOff, .cursors])
+        if inTransaction { connection.pins.insert(.transaction) } else { connection.features = [] }
+        if !autocommit { connection.pins.insert(.autocommitOff) }
+        if hasCursors { connection.pins.insert(.cursors) }
+        connection.hasWritten = inTransaction && (hasWritten || lastWasWrite || hasTransactionID)
+    }
+
+    // MARK: Transaction IDs
+
+    package mutating func idBroke(_ error: ReplyError) { idStatus = .broken(error) }
+    package mutating func idCameIntoDoubt(_ id: TransactionID) { if idStatus == .intact { idStatus = .inDoubt(id) } }
+    package mutating func idDoubtResolved() { if case .inDoubt = idStatus { idStatus = .intact } }
+    mutating func brokenTransactionEnded() { if case .broken = idStatus { idStatus = .intact } }
+
+    // MARK: Settings
+
+    mutating func unreplayableSettingMade() { hasUnreplayableSettings = true }
+    mutating func autocommitSwitchedOff() { connection.pins.insert(.autocommitOff) }
+    mutating func autocommitMovedToMaster() { settingsToReplay?.removeAll { $0 == Statement.autocommitOff } }
+
+    /// The session gives up its connection, if it has one, and loses nothing: the next connection replays these settings.
+    mutating func suspended(replaying settings: [[UInt8]], hadConnection: Bool) {
+        if hadConnection {
+            connectionLost()
+            lost = []
+        }
+        settingsToReplay = settings.isEmpty ? nil : settings
+    }
+
+    package mutating func settingsReplayed() {
+        settingsToReplay = nil
+        connection.pins.insert(.variables)
+    }
+
+    /// The setting would fail again, so it is dropped after the client has had its error.
+    package mutating func replayRejected(_ setting: [UInt8]) { settingsToReplay?.removeAll { $0 == setting } }
+
+    // MARK: Connections
+
+    package mutating func connectionLost() {
+        lost.formUnion(pins)
+        (connection.pins, connection.hasWritten, hasUnreplayableSettings, prepared) = ([], false, false, PreparedStatements())
+    }
+
+    mutating func takeLost() -> PinReasons {
+        defer { lost = [] }
+        return lost
+    }
+
+    /// The session continues on a connection with this state. Returns the state of the connection that it leaves.
+    package mutating func switchConnection(to other: ConnectionState) -> ConnectionState {
+        defer { connection = other }
+        return connection
+    }
+
+    package mutating func boundToLogin() {
+        isBoundToLogin = true
+        connection.pins.insert(.login)
+    }
+
+    mutating func reset(keepsLogin: Bool) {
+        let wasBound = isBoundToLogin
+        self = LocalState()
+        if keepsLogin, wasBound { boundToLogin() }
+    }
+}

@@ -1,0 +1,34 @@
+/// The kinds of state that a session keeps in a database connection. While it has any, the session is pinned to that connection.
+///
+/// The raw values are part of the forwarding protocol.
+@usableFromInline package struct PinReasons: OptionSet, Hashable, Sendable {
+    @usableFromInline package let rawValue: UInt16
+    @inlinable package init(rawValue: UInt16) { self.rawValue = rawValue }
+
+    package static let transaction = PinReasons(rawValue: 1)
+    package static let autocommitOff = PinReasons(rawValue: 2)
+    /// Variables and the character set, changed with SET.
+    package static let variables = PinReasons(rawValue: 4)
+    /// User variables that a query or a routine assigned.
+    package static let assignedVariables = PinReasons(rawValue: 8)
+    package static let temporaryTables = PinReasons(rawValue: 16)
+    /// Statements prepared with PREPARE.
+    package static let prepared = PinReasons(rawValue: 32)
+    package static let tableLocks = PinReasons(rawValue: 64)
+    package static let advisoryLocks = PinReasons(rawValue: 128)
+    package static let handlers = PinReasons(rawValue: 256)
+    /// The values of `LASTVAL()`, and of `@@last_gtid` once the client has read it.
+    package static let lastValues = PinReasons(rawValue: 512)
+    package static let backupStage = PinReasons(rawValue: 1024)
+    package static let backupLock = PinReasons(rawValue: 2048)
+    package static let cursors = PinReasons(rawValue: 4096)
+    /// A login that the node cannot repeat.
+    package static let login = PinReasons(rawValue: 8192)
+    /// The client knows the connection's ID.
+    package static let connectionID = PinReasons(rawValue: 16384)
+
+    /// With autocommit off, any statement begins a transaction.
+    var mayHaveTransaction: Bool { !isDisjoint(with: [.transaction, .autocommitOff]) }
+    /// A procedure may have created one too.
+    package var mayHaveTemporaryTables: Bool { !isDisjoint(with: [.temporaryTables, .assignedVariables]) }
+}

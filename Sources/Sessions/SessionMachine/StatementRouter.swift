@@ -1,0 +1,101 @@
+import ClusterModel
+import MySQLProtocol
+import StatementGate
+
+/// Decides where a statement runs that the gate has accepted.
+struct StatementRouter {
+    enum Route: Equatable {
+        /// The local database runs it at once.
+        case local
+        /// The local database runs it when its data satisfies the session's consistency level.
+        case consistentRead
+        /// A SET: it runs locally now, and on the master before the next forwarded statement.
+        case localAndReplayedOnMaster
+        case master
+        /// It waits until the switchover is over.
+        case afterSwitchover
+        case afterPosition(GTIDWait)
+        /// This node has become master, and the session's state was on the former one.
+        case lostWithFormerMaster
+        /// This node is no longer master, so the slave that forwarded the statement must send it elsewhere.
+        case backToSlave
+        case refused(ReplyError)
+    }
+
+    private let local: PinReasons
+    private let hasWrittenLocally, isForwarded, lastRanOnMaster: Bool
+    private let isPinnedToMaster, hasWrittenOnMaster, canRecordSetting: Bool
+    private let consistency: ReadConsistency
+    private let context: SessionContext
+
+    init(session: borrowing SessionState, consistency: ReadConsistency, context: SessionContext) {
+        (local, hasWrittenLocally) = (session.local.pins, session.local.hasWritten)
+        (isForwarded, lastRanOnMaster) = (session.isForwarded, session.lastRanOnMaster)
+        isPinnedToMaster = session.master.session.isPinned
+        hasWrittenOnMaster = session.master.session.hasLastValues
+        canRecordSetting = session.master.session.canRecordSetting
+        (self.consistency, self.context) = (consistency, context)
+    }
+
+    func route(_ statement: Statement) -> Route {
+        switch context.node.role {
+        case .master: routeOnMaster(statement)
+        case .slave: isForwarded ? .backToSlave : routeOnSlave(statement)
+        }
+    }
+
+    private func routeOnMaster(_ statement: Statement) -> Route {
+        let kind = statement.kind
+        if isPinnedToMaster { return .lostWithFormerMaster }
+        if context.node.holdsWrites, !local.contains(.transaction), kind.writesOrControlsTransaction { return .afterSwitchover }
+        if let error = context.node.writeRefusal {
+            let commits = kind.transaction?.commits == true || kind.facts.contains(.implicitlyCommits)
+            if kind.isWrite || commits && hasWrittenLocally { return .refused(error) }
+        }
+        if statement.form.isText, kind.statementCount == 1, let wait = GTIDWait(statement.sql) { return .afterPosition(wait) }
+        return consistency == .linearizable && (kind.mayShowData || local.contains(.handlers)) ? .consistentRead : .local
+    }
+
+    private func routeOnSlave(_ statement: Statement) -> Route {
+        let kind = statement.kind
+        if local.contains(.transaction) {
+            // Only a READ ONLY transaction runs on a slave, and MariaDB itself refuses a write in it.
+            if kind.assignsUserVariable { return .refused(.userVariableInReadOnlyTransaction) }
+            if kind.facts.contains(.setsSessionVariable) { return setting }
+            return kind.transaction == nil ? .consistentRead : .local
+        }
+        let readsDiagnostics = kind.facts.contains(.readsDiagnostics)
+        if isPinnedToMaster || readsDiagnostics && lastRanOnMaster { return .master }
+        if readsDiagnostics, kind.assignsUserVariable, !kind.isWrite { return .refused(.diagnosticsOnSlave) }
+        // Only the last transaction verb of several statements is known, and an earlier one may begin a write transaction.
+        if kind.statementCount > 1, kind.writesOrControlsTransaction { return .master }
+        if let verb = kind.transaction { return routeOnSlave(verb, statement) }
+        let readsLastValue = context.connection.findsLastInsertedRow || !kind.facts.isDisjoint(with: .readsLastValues)
+        if readsLastValue && hasWrittenOnMaster || kind.isWrite || !kind.facts.isDisjoint(with: .needsMaster) { return .master }
+        return kind.facts.contains(.setsSessionVariable) ? setting : .consistentRead
+    }
+
+    private func routeOnSlave(_ verb: TransactionVerb, _ statement: Statement) -> Route {
+        switch verb {
+        case .begin(readOnly: true): .consistentRead
+        case .begin(readOnly: false), .xa, .setAutocommit(false), .commit(chain: true), .rollback(chain: true): .master
+        case .setAutocommit(true) where !context.node.defaultAutocommit && statement.mentionsDefault: .master
+        case .setAutocommit(true): statement.setsOnlyAutocommit ? .local : setting
+        // No transaction is open, so the local database gives the same reply as the master would.
+        case .commit(chain: false), .rollback(chain: false), .savepoint, .rollbackToSavepoint, .releaseSavepoint: .local
+        case .setCharacteristics: setting
+        }
+    }
+
+    private var setting: Route { canRecordSetting ? .localAndReplayedOnMaster : .refused(.tooManySettings) }
+}
+
+extension SessionFacts {
+    /// These facts create or use state that a later write may need. A user variable is set on the master only, because an expression
+    /// such as UUID() would give each node another value.
+    fileprivate static let needsMaster: SessionFacts = [
+        .setsUserVariable, .assignsUserVariable, .temporaryTable, .prepares, .executesPrepared, .deallocates, .locksTables, .unlocksTables,
+        .advisoryLock, .opensHandler, .callsRoutine,
+    ]
+    fileprivate static let readsLastValues: SessionFacts = [.readsLastInsertID, .readsLastValue, .readsLastGTID]
+}

@@ -1,0 +1,67 @@
+import ClusterModel
+import StatementGate
+
+/// The session lost state that it held in a database connection, and the client may have sent statements that depend on it.
+///
+/// A client may pipeline a whole transaction. If the connection breaks in the middle, the remaining statements must not run under
+/// autocommit. They are refused until the client shows that it knows of the loss.
+struct StateLoss {
+    enum Fate: Equatable {
+        case run
+        /// `SET autocommit=0` runs instead of the statement, because the client believes that autocommit is still off.
+        case switchAutocommitOff
+        case refuse(ReplyError)
+    }
+
+    /// A client can do without this state, or restores it by itself.
+    private static let replaceable: PinReasons = [.transaction, .autocommitOff, .variables, .lastValues, .cursors, .connectionID]
+
+    /// Whether a transaction was open or about to begin, so that the client must end it.
+    private let awaitsRollback: Bool
+    private let wasAutocommitOff: Bool
+    /// The code of the error that reported the loss.
+    private let code: ProtocolErrorCode
+    /// The client's turn in which the loss was reported. The client sent that turn's requests before it knew.
+    private let turn: UInt64
+    /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may simply retry it.
+    let isCleanRollback: Bool
+
+    /// Returns nil if the failed statement leaves nothing that later statements could depend on.
+    ///
+    /// - Parameters:
+    ///   - lost: the state that was in the broken connection.
+    ///   - refusal: the reason why the node did not run the statement, if it did not.
+    ///   - isTransactionOpen: whether the session still has a transaction.
+    ///   - mayHaveRun: whether the statement may have reached the database.
+    init?(_ lost: PinReasons, during kind: Classification, refusal: ReplyError.Code?, isTransactionOpen: Bool, mayHaveRun: Bool, turn: UInt64) {
+        let neverBegan = refusal != nil && !isTransactionOpen && kind.opensTransaction
+        let lost = kind.rollsBack ? lost.subtracting(.transaction) : lost
+        guard neverBegan || !lost.isEmpty else { return nil }
+        wasAutocommitOff = lost.contains(.autocommitOff) || neverBegan && kind.transaction == .setAutocommit(false)
+        awaitsRollback = neverBegan || wasAutocommitOff || lost.contains(.transaction) && !kind.endsTransaction
+        code = if case .node(let code)? = refusal { code } else { .connectionLost }
+        isCleanRollback = lost.mayHaveTransaction && lost.isSubset(of: Self.replaceable) && !(mayHaveRun && kind.mayEndInCommit)
+        self.turn = turn
+    }
+
+    /// - Parameter kind: nil for a text that the gate cannot classify.
+    func fate(of kind: Classification?, inTurn current: UInt64) -> Fate {
+        if let kind, kind.rollsBack { return wasAutocommitOff ? .switchAutocommitOff : .run }
+        guard current > turn else { return .refuse(refusal) }
+        guard awaitsRollback else { return .run }
+        return switch kind?.transaction {
+        case .begin(readOnly: false)?: wasAutocommitOff ? .switchAutocommitOff : .run
+        case .begin(readOnly: true)?, .xa?: wasAutocommitOff ? .refuse(refusal) : .run
+        case .setAutocommit?: .run
+        case .commit?, .rollback?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setCharacteristics?, nil: .refuse(refusal)
+        }
+    }
+
+    private var refusal: ReplyError {
+        let message =
+            awaitsRollback
+            ? "the transaction that this belongs to is lost or was never begun; this was not run: send ROLLBACK, then begin it again"
+            : "this was sent before you were told that the session's state is lost, so it was not run; check the earlier replies, then send it again"
+        return ReplyError(code, message)
+    }
+}

@@ -1,0 +1,147 @@
+package import Authentication
+package import ClusterModel
+import MariaDBConnector
+package import MySQLProtocol
+package import TextProtocol
+
+/// One request of a client of any protocol. Requests are answered in order, and each gets exactly one reply.
+package enum ClientRequest: Equatable, Sendable {
+    case statement([UInt8], StatementForm)
+    case command(Command)
+    /// Sets the options of the session's connections. A driver must see no difference between the node and a database server.
+    case begin(LoginOptions, isDriver: Bool)
+    /// The client changes its user, in the way that its protocol defines.
+    case logInAgain
+    /// A slave logs in on behalf of its client.
+    case logIn(ForwardedLogin)
+    /// A slave sends part of the file that the running statement reads. This has no reply.
+    case filePart([UInt8])
+    /// A slave kills the running statement. This has no reply.
+    case interruption
+    /// A slave gives the open transaction an ID before its COMMIT.
+    case commitID(TransactionID)
+    case closeCursor(UInt32)
+    /// An invalid request. It gets this error, and the connection stays open.
+    case malformed(ReplyError)
+    /// An error after which the start of the next request is unknown, so the connection is closed.
+    case fatal(ReplyError)
+
+    package static func sql(_ sql: [UInt8]) -> ClientRequest { .statement(sql, .text) }
+
+    var isLogin: Bool {
+        switch self {
+        case .command(.auth), .logIn, .logInAgain: true
+        case .statement, .command, .begin, .commitID, .closeCursor, .filePart, .interruption, .malformed, .fatal: false
+        }
+    }
+
+    /// The size of the client's data in it.
+    var byteCount: Int {
+        guard case .statement(let sql, let form) = self else { return 0 }
+        guard case .execution(let values) = form else { return sql.count }
+        return sql.count + values.byteCount
+    }
+}
+
+/// The forwarding protocol's requests. A slave sends each as the body of `.sql`. Those that are not SQL text begin with a NUL byte.
+extension ClientRequest {
+    private static let mark: UInt8 = 0
+
+    private enum Kind: UInt8 { case preparation = 1, execution, fetch, closeCursor, fieldList, begin, logIn, filePart, interruption, commitID }
+
+    /// Returns nil if the bytes are SQL text.
+    package init?(packed bytes: [UInt8]) {
+        guard bytes.first == Self.mark else { return nil }
+        self =
+            bytes.withUnsafeBytes { Self.unpacked(PayloadReader(UnsafeRawBufferPointer(rebasing: $0[1...]))) }
+            ?? .fatal(ReplyError(.badRequest, "this is no request of a node of this version; the connection is closed"))
+    }
+
+    private static func unpacked(_ bytes: PayloadReader) -> ClientRequest? {
+        var reader = bytes
+        do {
+            switch Kind(rawValue: try reader.integer(UInt8.self)) {
+            case .preparation: return .statement([UInt8](reader.rest), .preparation)
+            case .execution:
+                guard let kind = StatementValues.Kind(rawValue: try reader.integer(UInt8.self)) else { return nil }
+                let cursor = try reader.integer(UInt32.self)
+                let hasDatabase = try reader.integer(UInt8.self) != 0
+                let (database, sql, payload) = (
+                    [UInt8](try reader.lengthEncodedString()), [UInt8](try reader.lengthEncodedString()), [UInt8](try reader.lengthEncodedString())
+                )
+                var long: [StatementValues.Long] = []
+                while !reader.rest.isEmpty {
+                    long.append(StatementValues.Long(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
+                }
+                let values = StatementValues(
+                    kind, payload: payload, long: long, database: hasDatabase ? database : nil, cursor: cursor == 0 ? nil : cursor)
+                return .statement(sql, .execution(values))
+            case .fetch:
+                return .statement([], .fetch(StatementCursor(statement: try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))))
+            case .filePart: return .filePart([UInt8](reader.rest))
+            case .interruption: return .interruption
+            case .commitID: return TransactionID(String(decoding: reader.rest, as: UTF8.self)).map { .commitID($0) }
+            case .logIn: return .logIn(try ForwardedLogin(&reader))
+            case .fieldList: return .statement([UInt8](reader.rest), .fieldList)
+            case .closeCursor: return .closeCursor(try reader.integer(UInt32.self))
+            case .begin:
+                let (flags, isDriver) = (try reader.integer(UInt8.self), try reader.integer(UInt8.self) != 0)
+                let collation = String(decoding: reader.rest, as: UTF8.self)
+                var options = LoginOptions(
+                    countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: collation.isEmpty ? nil : collation)
+                options.ignoresSpace = flags & 4 != 0
+                return .begin(options, isDriver: isDriver)
+            case nil: return nil
+            }
+        } catch {
+            return nil
+        }
+    }
+
+    /// The request as a slave sends it to the master.
+    var forwarded: [UInt8] {
+        let body = packed
+        return Array(".sql \(body.count)\n".utf8) + body + [UInt8(ascii: "\n")]
+    }
+
+    var packed: [UInt8] {
+        switch self {
+        case .statement(let sql, let form): return Self.packed(sql, form)
+        case .begin(let options, let isDriver):
+            let flags: UInt8 = (options.countsFoundRows ? 1 : 0) | (options.sendsFiles ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
+            return [Self.mark, Kind.begin.rawValue, flags, isDriver ? 1 : 0] + Array((options.collation ?? "").utf8)
+        case .logIn(let login): return [Self.mark, Kind.logIn.rawValue] + login.packed
+        case .filePart(let bytes): return [Self.mark, Kind.filePart.rawValue] + bytes
+        case .interruption: return [Self.mark, Kind.interruption.rawValue]
+        case .commitID(let id): return [Self.mark, Kind.commitID.rawValue] + Array(id.description.utf8)
+        case .closeCursor(let statement):
+            var bytes = [Self.mark, Kind.closeCursor.rawValue]
+            bytes.append(littleEndian: statement)
+            return bytes
+        case .command, .logInAgain, .malformed, .fatal: preconditionFailure("this request is never forwarded")
+        }
+    }
+
+    private static func packed(_ sql: [UInt8], _ form: StatementForm) -> [UInt8] {
+        switch form {
+        case .text: return sql
+        case .fieldList: return [mark, Kind.fieldList.rawValue] + sql
+        case .preparation: return [mark, Kind.preparation.rawValue] + sql
+        case .execution(let values):
+            var bytes = [mark, Kind.execution.rawValue, values.kind.rawValue]
+            bytes.append(littleEndian: values.cursor ?? 0)
+            bytes.append(values.database == nil ? 0 : 1)
+            for text in [values.database ?? [], sql, values.payload] { bytes.append(lengthEncoded: text) }
+            for long in values.long {
+                bytes.append(littleEndian: long.parameter)
+                bytes.append(lengthEncoded: long.bytes)
+            }
+            return bytes
+        case .fetch(let cursor):
+            var bytes = [mark, Kind.fetch.rawValue]
+            bytes.append(littleEndian: cursor.statement)
+            bytes.append(littleEndian: cursor.rows)
+            return bytes
+        }
+    }
+}

@@ -1,0 +1,28 @@
+package import Authentication
+package import TextProtocol
+
+/// A client's connection in one wire protocol. It turns bytes into requests, and knows nothing of roles, pools or routing.
+package protocol FrontEnd: ClientPeer {
+    /// Returns the next complete request, or nil if there is none. A request larger than `bytesMax` becomes an error.
+    func nextRequest(bytesMax: Int) -> ClientRequest?
+    /// Returns the request that the end of the input completes, if any.
+    func lastRequest() -> ClientRequest?
+    /// The received bytes that are not yet part of a returned request.
+    var unreadBytes: Int { get }
+    /// Drops the incomplete request and skips its remainder. Returns false if there is none.
+    func dropUnfinished() -> Bool
+    /// Answers a command that only this protocol has.
+    func perform(_ command: Command)
+    /// Begins the login of a change of user.
+    func logInAgain()
+    func pauseReading()
+    func resumeReading()
+    /// The loop time since which the client has read nothing of its pending replies. Nil if none are pending.
+    var stuckSinceMs: Int? { get }
+    /// Closes the connection once the client has its replies.
+    func closeWhenSent()
+}
+
+extension FrontEnd {
+    package func logInAgain() {}
+}

@@ -1,0 +1,42 @@
+import MariaDBConnector
+import StatementGate
+
+enum Charsets {
+    static let client = "character_set_client"
+    static let results = "character_set_results"
+
+    /// A session with a character set that the gate cannot read is set back to UTF-8, so that is how its SQL is read.
+    static func reading(_ name: String?) -> ClientCharset {
+        let charset = name.map { ClientCharset(name: $0) ?? .unreadable } ?? .utf8
+        return charset == .unreadable ? .utf8 : charset
+    }
+
+    /// Returns the connection's client character set if the gate cannot read it.
+    static func unreadableCharset(of connection: MariaDBConnection) -> String? {
+        connection.variables[client].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
+    }
+}
+
+/// Derives the lexical mode from a connection's variables, and parses them again only when they change.
+struct LexicalModeCache {
+    private var sqlMode: String?
+    private var charset: String?
+    private var mode = LexicalMode.standard
+
+    mutating func mode(of connection: MariaDBConnection, default defaultMode: LexicalMode) -> LexicalMode {
+        let (sqlMode, charset) = (connection.sqlMode, connection.variables[Charsets.client])
+        // The server reports only the variables that the session has changed.
+        guard sqlMode != nil || charset != nil else { return defaultMode }
+        if sqlMode != self.sqlMode || charset != self.charset {
+            (self.sqlMode, self.charset) = (sqlMode, charset)
+            mode = sqlMode.map { LexicalMode(sqlMode: $0) } ?? defaultMode
+            mode.charset = Charsets.reading(charset)
+        }
+        return mode
+    }
+}
+
+extension MariaDBConnection {
+    /// The character set of the statements on this connection.
+    var charset: String { variables[Charsets.client] ?? "utf8mb4" }
+}

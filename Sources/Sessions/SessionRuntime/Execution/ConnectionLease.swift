@@ -1,0 +1,93 @@
+import ClusterModel
+import EventLoop
+import LocalDatabase
+import MariaDBConnector
+import NodeConfig
+
+/// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers are dropped.
+final class ConnectionLease {
+    /// The process list shows these states for a commit that waits for a quorum, or waits behind one that does.
+    private static let waitingStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
+    /// The number of checks within `replication.ackTimeoutMs`.
+    private static let checks = 4
+
+    let connection: MariaDBConnection
+    private(set) var isActive = true
+    /// Whether the request in flight may commit, so that breaking it off is not harmless.
+    var mayCommit = false
+    /// The reply that is being received.
+    var stream: ReplyStream?
+    private(set) var quorumWait: AppliedPosition.Wait?
+    private let environment: SessionEnvironment
+    private var commitWatch: TimerID?
+
+    init(_ connection: MariaDBConnection, _ environment: SessionEnvironment) { (self.connection, self.environment) = (connection, environment) }
+
+    func end() {
+        (isActive, stream) = (false, nil)
+        stopWatchingCommit()
+        environment.applied.cancel(quorumWait.take())
+    }
+
+    func query(_ sql: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        connection.query(sql) { [self] in if isActive { done($0) } }
+    }
+
+    func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
+
+    /// Clears all session state from the connection.
+    func renew(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { connection.renew { [self] in if isActive { done($0) } } }
+
+    // MARK: Commits
+
+    /// Commits the open transaction. `done` is called even after the lease has ended, because the commit must still be accounted for.
+    func commit(done: @escaping (Result<GTID?, DatabaseError>) -> Void) {
+        connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), CommitSink(done))
+    }
+
+    /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs`.
+    func awaitQuorum(_ position: Position, done: @escaping (ReplyError?) -> Void) {
+        guard environment.commitsWait, environment.applied.value < position else { return done(nil) }
+        let timeoutMs = environment.settings.replication.ackTimeoutMs
+        quorumWait = environment.applied.wait(for: position, milliseconds: timeoutMs, on: environment.loop) { [self] isHeld in
+            quorumWait = nil
+            done(isHeld ? nil : noQuorum(position))
+        }
+    }
+
+    func noQuorum(_ position: Position, hadState: Bool = false) -> ReplyError {
+        let (timeoutMs, state) = (environment.settings.replication.ackTimeoutMs, "; the session's settings and state are gone, it goes on as new")
+        let message = "not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) tells when it does"
+        return ReplyError(.noQuorum, message + (hadState ? state : ""))
+    }
+
+    /// Calls `timedOut` if one commit of the statement has waited for a quorum for `replication.ackTimeoutMs`. A statement that merely
+    /// runs long, or a routine that commits many times, does not time out.
+    ///
+    /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it since.
+    func watchCommit(seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
+        commitWatch = environment.loop.after(milliseconds: max(1, environment.settings.replication.ackTimeoutMs / Self.checks)) { [self] in
+            let state = "(SELECT state FROM information_schema.processlist WHERE id=\(connection.connectionID))"
+            environment.lookups.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
+                guard commitWatch != nil else { return }
+                guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""), let held = environment.applied.limit,
+                    Self.waitingStates.contains(found["state"] ?? ""), position > held
+                else { return watchCommit(timedOut: timedOut) }
+                let now = seen.flatMap { held < $0.position ? ($0.position, $0.checks + 1) : nil } ?? (position, 1)
+                // The commit's own position is unknown until it completes. The end of the binlog is not before it.
+                if now.1 >= Self.checks { timedOut(position) } else { watchCommit(seen: now, timedOut: timedOut) }
+            }
+        }
+    }
+
+    func stopWatchingCommit() { environment.loop.cancel(commitWatch.take()) }
+}
+
+private final class CommitSink: ResultSink {
+    private let done: (Result<GTID?, DatabaseError>) -> Void
+
+    init(_ done: @escaping (Result<GTID?, DatabaseError>) -> Void) { self.done = done }
+
+    func ended(_ end: ResultEnd) { done(.success(end.position?.gtid)) }
+    func failed(_ error: DatabaseError) { done(.failure(error)) }
+}

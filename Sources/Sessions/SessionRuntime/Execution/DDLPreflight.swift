@@ -1,0 +1,153 @@
+import ClusterModel
+import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import NodeCore
+import SessionMachine
+import StatementGate
+
+/// Checks on the master that a DDL statement will have the same result on every node. That can depend on a table's rows and keys.
+struct DDLPreflight {
+    enum Verdict {
+        case allowed
+        /// The table is locked, so that its rows stay as checked. The caller must unlock it after the statement.
+        case allowedUnderLock
+        case refused(ReplyError)
+    }
+
+    let environment: SessionEnvironment
+    let lease: ConnectionLease
+    let pins: PinReasons
+
+    private var connection: MariaDBConnection { lease.connection }
+
+    /// Writes the session's default storage engine into a CREATE TABLE, because the slaves do not have that setting.
+    func namingEngine(_ statement: Statement) -> Statement {
+        let engines = SessionVariables.engines.compactMap { connection.variables[$0] }
+        guard let offset = statement.kind.repetition.engineAt,
+            let engine = engines.first(where: { environment.defaults.values.differs("default_storage_engine", $0) })
+        else { return statement }
+        var sql = statement.sql
+        sql.insert(contentsOf: Array(" ENGINE=".utf8) + SQLText.quoted(name: Array(engine.utf8)) + [UInt8(ascii: " ")], at: offset)
+        return Statement(sql, statement.kind, form: statement.form)
+    }
+
+    func check(_ conditions: [TableLook], from index: Int = 0, done: @escaping (Verdict) -> Void) {
+        guard index < conditions.count else { return done(.allowed) }
+        let condition = conditions[index]
+        let refusal = Verdict.refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(condition.otherwise.words)"))
+        evaluate(condition) { isMet in
+            if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
+            // LOCK TABLES would commit an open transaction, and release the session's other locks.
+            guard !connection.inTransaction, !pins.contains(.tableLocks), conditions.allSatisfy({ $0.name == condition.name }) else {
+                return done(refusal)
+            }
+            checkRows(condition) { done($0 ? .allowedUnderLock : refusal) }
+        }
+    }
+
+    /// Calls `done` with nil if the answer depends on the table's rows.
+    private func evaluate(_ condition: TableLook, done: @escaping (Bool?) -> Void) {
+        if condition.question == .hasNoReferences { return checkReferences(condition, done) }
+        let needsPermanent = condition.question == .isPermanent
+        guard pins.mayHaveTemporaryTables else { return needsPermanent ? done(true) : checkDefinition(condition, done) }
+        lease.query(Array("SHOW CREATE TABLE ".utf8) + condition.name) { result in
+            let isTemporary = (try? result.get())?.rows.first?.last.flatMap { $0 }?.hasPrefix("CREATE TEMPORARY ") ?? false
+            // DDL on a temporary table is not replicated.
+            if needsPermanent || isTemporary { done(needsPermanent != isTemporary) } else { checkDefinition(condition, done) }
+        }
+    }
+
+    private func checkDefinition(_ condition: TableLook, _ done: @escaping (Bool?) -> Void) {
+        lease.query(condition.shapeQuery(connection.charset)) { result in
+            guard case .success(let shape) = result else { return done(false) }
+            // If the table does not exist, the statement itself fails.
+            done(shape.rows.isEmpty || shape["engine"] == nil ? true : condition.isRight(shape))
+        }
+    }
+
+    /// Uses the administrator's connection, because the client may not see all databases.
+    private func checkReferences(_ condition: TableLook, _ done: @escaping (Bool?) -> Void) {
+        let schema = SQLText.literal(condition.database ?? [], in: connection.charset)
+        environment.lookups.query("SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)") {
+            if lease.isActive { done((try? $0.get())?.first == "0") }
+        }
+    }
+
+    /// Locks the table, and leaves it locked if it is empty or its rows could be given the same order on every node.
+    private func checkRows(_ condition: TableLook, _ done: @escaping (Bool) -> Void) {
+        let conclude: (Bool) -> Void = { isMet in
+            if !isMet { connection.query("UNLOCK TABLES") { _ in } }
+            done(isMet)
+        }
+        lease.query(Array("LOCK TABLES ".utf8) + condition.name + Array(" WRITE".utf8)) { locked in
+            guard case .success = locked else { return done(false) }
+            lease.query(Array("SELECT EXISTS (SELECT 1 FROM ".utf8) + condition.name + Array(")".utf8)) { result in
+                if (try? result.get())?.first == "0" { return conclude(true) }
+                if condition.question == .hasOrder { orderRows(condition, conclude) } else { conclude(false) }
+            }
+        }
+    }
+
+    private func orderRows(_ condition: TableLook, _ done: @escaping (Bool) -> Void) {
+        lease.query(RowOrder.query(condition, connection.charset)) { result in
+            guard let order = (try? result.get()).flatMap({ RowOrder(condition.name, numbered: condition.numbered, $0) }) else { return done(false) }
+            lease.query(order.isCertainQuery) { result in
+                guard (try? result.get())?.first == "1" else { return done(false) }
+                lease.query(order.statement) { done((try? $0.get()) != nil) }
+            }
+        }
+    }
+}
+
+extension TableLook {
+    /// As it is written in SQL.
+    var name: [UInt8] { (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table) }
+
+    /// One row about the table; none, or one of NULLs, where there is no such table.
+    fileprivate func shapeQuery(_ charset: String) -> [UInt8] {
+        let schema = database.map { SQLText.literal($0, in: charset) } ?? "DATABASE()"
+        let name = SQLText.literal(table, in: charset)
+        let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(name)"
+        let dropped = besides.isEmpty ? "" : " AND INDEX_NAME NOT IN (\(besides.map { SQLText.literal($0, in: charset) }.joined(separator: ",")))"
+        let droppedColumns =
+            besides.isEmpty
+            ? ""
+            : """
+             AND INDEX_NAME NOT IN (SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE \(place) AND COLUMN_NAME IN \
+            (\(besides.map { SQLText.literal($0, in: charset) }.joined(separator: ","))))
+            """
+        let text = """
+            SELECT (SELECT ENGINE FROM information_schema.TABLES WHERE \(place)) AS engine, \
+            (SELECT TABLE_TYPE='SYSTEM VERSIONED' FROM information_schema.TABLES WHERE \(place)) AS versioned, \
+            (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0\(dropped)\(droppedColumns)) AS uniques, \
+            (SELECT COUNT(*) FROM information_schema.STATISTICS WHERE \(place) AND INDEX_TYPE='SPATIAL') AS spatial_keys, \
+            EXISTS (SELECT 1 FROM information_schema.STATISTICS WHERE \(place) AND NON_UNIQUE=0 \
+            GROUP BY INDEX_NAME HAVING SUM(NULLABLE='YES')=0) AS is_ordered, \
+            (SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA=\(schema) AND TABLE_NAME=\(name) \
+            AND (DELETE_RULE LIKE 'SET%' OR DELETE_RULE='CASCADE' OR UPDATE_RULE LIKE 'SET%' OR UPDATE_RULE='CASCADE')) AS cascades
+            """
+        return Array(text.utf8)
+    }
+
+    private var besides: [[UInt8]] {
+        switch question {
+        case .hasUniqueKey(let names), .hasUniqueKeyIfSpatial(let names): names
+        case .isEmpty, .hasOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferences: []
+        }
+    }
+
+    /// Nil where it depends on whether there are rows.
+    fileprivate func isRight(_ shape: SmallResult) -> Bool? {
+        let isInnoDB = shape["engine"] == "InnoDB"
+        switch question {
+        case .isEmpty: return nil
+        case .hasOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
+        case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
+        case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"
+        case .isPermanent, .hasNoReferences: return true
+        case .hasNoCascade: return shape["cascades"] == "0"
+        case .isUnversioned: return shape["versioned"] != "1"
+        }
+    }
+}

@@ -1,0 +1,53 @@
+import ClusterModel
+import MariaDBConnector
+import SessionMachine
+import StatementGate
+
+/// One statement on this node's own database, until its reply is written.
+struct LocalStatement {
+    var statement: Statement
+    let replies: any ReplySink
+    let done: (ExecutionOutcome) -> Void
+    var idPlan: TransactionIDPlan? { didSet { if idPlan != nil { mayRetry = false } } }
+    /// Whether it may run again on another connection if its own turns out to be closed.
+    var mayRetry: Bool
+    /// Whether the session may route it again if the database refuses it because of a role change.
+    var mayBeRerouted = false
+    var unknownTableError: ReplyError?
+
+    init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {
+        (self.statement, self.replies, self.done) = (statement, replies, done)
+        mayRetry = statement.kind.statementClass == .read && statement.kind.statementCount == 1
+    }
+
+    var kind: Classification { _read { yield statement.kind } }
+
+    /// Answers with an error in place of running the statement.
+    func refuse(_ error: ReplyError) {
+        replies.failed(error)
+        done(.failed(error.code))
+    }
+
+    /// Returns a copy that runs `first` before it reports its outcome.
+    func followed(by first: @escaping () -> Void) -> LocalStatement {
+        LocalStatement(statement, replies: replies) { [done] in
+            first()
+            done($0)
+        }
+    }
+}
+
+extension ReplyError {
+    static let diagnosticsGone = ReplyError(
+        .diagnosticsGone,
+        "the last statement's warnings and counts are gone: its database connection serves others now; run both within a transaction")
+
+    /// The connection to the local database broke during a statement.
+    static func localConnectionLost(_ error: DatabaseError, hadState: Bool, isRolledBack: Bool = false) -> ReplyError {
+        let state = hadState ? " the session's transaction and settings are gone," : ""
+        let effect = " whether this statement took effect is not known: check before you send it again"
+        var reply = ReplyError(.connectionLost, "the connection to this node's database broke (\(error.text)):\(state)\(effect)")
+        reply.isRolledBack = isRolledBack
+        return reply
+    }
+}

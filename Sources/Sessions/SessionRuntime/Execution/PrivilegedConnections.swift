@@ -1,0 +1,206 @@
+import Authentication
+import ClusterModel
+import MariaDBConnector
+import MySQLProtocol
+import SessionMachine
+import StatementGate
+
+/// Runs the administration statements of a session that has no account of its own.
+///
+/// The shared client account has no privileges over the server or its accounts. A bare statement about those runs as one of the node's
+/// accounts on a cleared connection, while the session's own connection is set aside.
+final class PrivilegedConnections {
+    private struct Parked {
+        let connection: MariaDBConnection
+        var state: LocalState.ConnectionState
+    }
+
+    private static let lexicalSettings = """
+        SELECT CONCAT('sql_mode=''', @@sql_mode, ''', character_set_client=', @@character_set_client, \
+        ', collation_connection=', @@collation_connection)
+        """
+
+    private let scope: SessionScope
+    private let connections: SessionConnection
+    private unowned let executor: LocalExecutor
+    /// The session's own connection, while a statement runs on a privileged one.
+    private var own: Parked?
+    /// A privileged connection that holds locks for the session, such as FLUSH TABLES WITH READ LOCK.
+    private var locks: Parked?
+    /// Whether the last statement ran on a privileged connection, which then has its diagnostics.
+    private var ranLast = false
+
+    init(_ scope: SessionScope, _ connections: SessionConnection, _ executor: LocalExecutor) {
+        (self.scope, self.connections, self.executor) = (scope, connections, executor)
+    }
+
+    private var environment: SessionEnvironment { scope.environment }
+    var holdsLocks: Bool { locks != nil }
+
+    /// Runs or refuses the statement. Returns false if it belongs on the session's own connection.
+    func handle(_ statement: LocalStatement) -> Bool {
+        let kind = statement.kind
+        if kind.facts.contains(.readsDiagnostics), ranLast {
+            let lease = statement.statement.readsOnlyWarnings ? connections.leaseRetained(for: statement.statement) : nil
+            if let lease { executor.prepare(lease, for: parkOwnConnection(for: statement)) } else { statement.refuse(.diagnosticsGone) }
+            return true
+        }
+        ranLast = false
+        if let locks {
+            if kind.office == .server || kind.facts.contains(.unlocksTables) {
+                run(statement, on: locks)
+                return true
+            }
+            if let error = conflict(of: kind, with: locks.state.pins) {
+                statement.refuse(error)
+                return true
+            }
+        }
+        guard let account = kind.office.flatMap({ environment.database?.account(for: $0, isOperator: scope.identity.isOperator) }) else {
+            return false
+        }
+        guard kind.facts.contains(.implicitlyCommits), let pinned = connections.pinned else {
+            run(statement, as: account)
+            return true
+        }
+        if scope.local.pins.contains(.tableLocks) {
+            runUnlessLocked(statement, connections.begin(on: pinned))
+        } else if scope.local.inTransaction {
+            commit(connections.begin(on: pinned), before: statement) { [self] in run(statement, as: account) }
+        } else {
+            run(statement, as: account)
+        }
+        return true
+    }
+
+    func close() { for parked in [own.take(), locks.take()] { if let parked { environment.pool.discard(parked.connection) } } }
+
+    /// Returns MariaDB's error for a statement that would wait for its own session's locks.
+    private func conflict(of kind: Classification, with locks: PinReasons) -> ReplyError? {
+        let isBackup = locks.contains(.backupStage)
+        let writing: SessionFacts = [.locksForWriting, .callsRoutine, .callsFunction, .advancesSequence]
+        let mayWrite = kind.isWrite || kind.transaction == .xa || !kind.facts.isDisjoint(with: writing)
+        guard mayWrite || isBackup && kind.facts.contains(.locksTables) else { return nil }
+        return isBackup
+            ? Self.serverError(4145, "Can't execute the command as you have a BACKUP STAGE active")
+            : Self.serverError(1223, "Can't execute the query because you have a conflicting read lock")
+    }
+
+    private static func serverError(_ number: UInt16, _ message: String) -> ReplyError {
+        ReplyError(number: number, state: "HY000", message: Array(message.utf8))
+    }
+
+    /// The session's last table lock may have gone with its table. Under LOCK TABLES the probe fails, because its table is not locked.
+    private func runUnlessLocked(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        lease.query("SELECT 1 FROM ddbnode.outcomes LIMIT 0") { [self] result in
+            connections.endLease()
+            guard case .success = result else {
+                let message = "Can't execute the given command because you have active locked tables or an active transaction"
+                return statement.refuse(Self.serverError(1192, message))
+            }
+            scope.local.tableLocksReleased()
+            executor.run(statement)
+        }
+    }
+
+    /// Performs the implicit commit that the statement would cause on the session's own connection.
+    private func commit(_ lease: ConnectionLease, before statement: LocalStatement, then next: @escaping () -> Void) {
+        lease.mayCommit = true
+        if environment.commitsWait { connections.watchCommit(of: statement, lease) }
+        let proceed: (ReplyError?) -> Void = { [self] error in
+            connections.settle()
+            if let error { statement.refuse(error) } else { next() }
+        }
+        lease.commit { [self] result in
+            if case .success(let gtid) = result {
+                environment.outcomes.ended(on: lease.connection, gtid)
+                if let gtid { environment.committed(gtid) }
+            }
+            guard lease.isActive else { return environment.orphanedCommits.ended(lease.connection) }
+            lease.stopWatchingCommit()
+            switch result {
+            case .failure(let error) where error.lostConnection:
+                connections.lose(lease.connection)
+                statement.refuse(.localConnectionLost(error, hadState: true))
+            case .failure(let error): proceed(error.reply)
+            case .success(nil): proceed(nil)
+            case .success(let gtid?):
+                scope.local.lastGTID = gtid
+                lease.awaitQuorum(Position(gtid), done: proceed)
+            }
+        }
+    }
+
+    // MARK: Switching connections
+
+    private func run(_ original: LocalStatement, as account: DatabaseAccount) {
+        let statement = parkOwnConnection(for: original)
+        connections.acquire(for: statement, account: account, database: scope.local.database, preferred: nil) { [self] lease in
+            let fail: (DatabaseError) -> Void = { [self] error in
+                connections.discardUnused()
+                statement.refuse(error.replyBeforeStatement)
+            }
+            // State that another statement left must not affect one with more privileges.
+            lease.renew { [self] result in
+                if case .failure(let error) = result { return fail(error) }
+                copySettings(to: lease, for: statement) { [self] error in
+                    if let error { return fail(error) }
+                    // The connection now holds only this session's state, so it need not be cleared again.
+                    lease.connection.lastUser = scope.identity.number
+                    executor.prepare(lease, for: statement)
+                }
+            }
+        }
+    }
+
+    private func run(_ original: LocalStatement, on held: Parked) {
+        let statement = parkOwnConnection(for: original, switchingTo: held)
+        locks = nil
+        if statement.kind.facts.contains(.unlocksTables), let parked = own, parked.state.pins.contains(.tableLocks) {
+            parked.connection.query("UNLOCK TABLES") { _ in }
+            own?.state.pins.remove(.tableLocks)
+        }
+        // The settings may have changed since the locks were taken.
+        copySettings(to: connections.begin(on: held.connection), for: statement) { [self] error in
+            connections.endLease()
+            if let error { statement.refuse(error.replyBeforeStatement) } else { executor.runOnSessionConnection(statement) }
+        }
+    }
+
+    /// Returns a copy of the statement whose end brings the session's own connection back.
+    private func parkOwnConnection(for statement: LocalStatement, switchingTo other: Parked? = nil) -> LocalStatement {
+        own = exchange(for: other)
+        return statement.followed { [self] in
+            ranLast = true
+            guard let used = exchange(for: own.take()) else { return }
+            // After `SET GLOBAL autocommit=0` every connection seems to hold state, so only locks count.
+            guard !used.state.pins.isDisjoint(with: [.tableLocks, .backupStage, .backupLock]) else {
+                return environment.pool.discard(used.connection)
+            }
+            locks = Parked(connection: used.connection, state: LocalState.ConnectionState(pins: used.state.pins))
+        }
+    }
+
+    private func exchange(for other: Parked?) -> Parked? {
+        let state = scope.local.switchConnection(to: other?.state ?? LocalState.ConnectionState())
+        return connections.exchangePinned(other?.connection).map { Parked(connection: $0, state: state) }
+    }
+
+    /// The server must read the statement as the gate did, and its user variables must have the session's values.
+    private func copySettings(to lease: ConnectionLease, for statement: LocalStatement, done: @escaping (DatabaseError?) -> Void) {
+        guard let own else { return done(nil) }
+        // In an account statement, `@host` is not a variable.
+        let names = statement.kind.office == .server ? statement.kind.userVariables.map { [UInt8(ascii: "@")] + SQLText.quoted(name: $0) } : []
+        let separator = Array(", ".utf8)
+        own.connection.query(Array(Self.lexicalSettings.utf8) + names.flatMap { separator + $0 }) { result in
+            guard lease.isActive else { return }
+            let found: SmallResult
+            do throws(DatabaseError) { found = try result.get() } catch { return done(error) }
+            // FLUSH TABLES would wait forever for the session's own open handlers.
+            let timeout = own.state.pins.contains(.handlers) ? ", lock_wait_timeout=5" : ""
+            var sql = Array("SET SESSION \(found.first ?? "")\(timeout)".utf8)
+            for (index, name) in names.enumerated() { sql += separator + name + Array("=\(found.literal(index + 1))".utf8) }
+            lease.query(sql) { if case .failure(let error) = $0 { done(error) } else { done(nil) } }
+        }
+    }
+}

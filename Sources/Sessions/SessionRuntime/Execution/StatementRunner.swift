@@ -1,0 +1,258 @@
+import Authentication
+import ClusterModel
+import MariaDBConnector
+import NodeCore
+import SessionMachine
+import StatementGate
+
+/// Runs one statement on a prepared connection, waits for the quorum if it committed, and records its effects on the session.
+struct StatementRunner {
+    /// ER_BAD_TABLE_ERROR
+    private static let unknownTable: UInt32 = 1051
+
+    let scope: SessionScope
+    let connections: SessionConnection
+    let executor: LocalExecutor
+
+    private var environment: SessionEnvironment { scope.environment }
+
+    /// On a master, resolves dynamic SQL and checks DDL preconditions first.
+    func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        guard environment.role == .master else { return execute(statement, lease) }
+        if let text = statement.kind.dynamicText { return resolve(text, statement, lease) }
+        guard statement.kind.repetition.engineAt != nil || !statement.kind.repetition.looks.isEmpty else { return execute(statement, lease) }
+        let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.local.pins)
+        var named = statement
+        named.statement = preflight.namingEngine(statement.statement)
+        preflight.check(statement.kind.repetition.looks) { [named] verdict in
+            switch verdict {
+            case .allowed: execute(named, lease)
+            case .allowedUnderLock:
+                execute(named, lease)
+                // This is pipelined behind the statement, and runs whatever its result is.
+                lease.connection.query("UNLOCK TABLES") { _ in }
+            case .refused(let error): refuse(named, error)
+            }
+        }
+    }
+
+    private func refuse(_ statement: LocalStatement, _ error: ReplyError) {
+        connections.settle()
+        statement.refuse(error)
+    }
+
+    /// Has the server evaluate the text of `PREPARE … FROM @text` or `EXECUTE IMMEDIATE expression`, and writes it into the statement,
+    /// so that the gate can check it like any other.
+    private func resolve(_ text: Classification.DynamicText, _ statement: LocalStatement, _ lease: ConnectionLease) {
+        let original = statement.statement
+        // The server reads the text in the client's character set, unless it is binary. The newline ends a trailing comment.
+        var query = original.kind.facts.contains(.setsForStatement) ? Array(original.sql[..<text.start]) : []
+        query += "SELECT IF(CHARSET(s) LIKE _binary'binary', HEX(s), HEX(CONVERT(s USING \(lease.connection.charset)))) FROM (SELECT (".utf8
+        query += original.sql[text.expression]
+        query += "\n) AS s) AS d".utf8
+        lease.query(query) { result in
+            let hex: String?
+            do throws(DatabaseError) { hex = try result.get().first } catch { return refuse(statement, error.replyBeforeStatement) }
+            var (sql, resolved) = (original.sql, statement)
+            sql.replaceSubrange(text.expression, with: Array(" \(hex.map { "_binary x'\($0)'" } ?? "NULL") ".utf8))
+            // The server has its own error for an empty text.
+            guard hex?.isEmpty == false else {
+                resolved.statement = Statement(sql, original.kind, form: original.form)
+                return execute(resolved, lease)
+            }
+            do throws(ReplyError) {
+                guard let kind = try SessionGate(scope: scope, connection: connections).classifyResolved(sql) else {
+                    return execute(statement, lease)
+                }
+                // The text runs under a sql_mode that only the server knows, so resolving it again would never end.
+                guard kind.dynamicText == nil else {
+                    throw ReplyError(.unknownStatement, "the node can't tell what this statement does: \(Unsorted.Reason.sqlModeInSameText.words)")
+                }
+                resolved.statement = Statement(sql, kind, form: original.form)
+                run(resolved, lease)
+            } catch {
+                refuse(statement, error)
+            }
+        }
+    }
+
+    // MARK: Execution
+
+    private func execute(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        let (connection, facts) = (lease.connection, statement.kind.facts)
+        let ids = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
+        if ids.hasWork(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
+        if facts.contains(.readsLastGTID), connection.lastGTID != scope.local.lastGTID {
+            // This pins the session, so that the variable is right after its next write.
+            recordEffects(of: statement, on: connection)
+            let own = scope.local.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
+            let message = "@@last_gtid is another session's on this database connection: \(own); from the next write on it is right"
+            return refuse(statement, ReplyError(.diagnosticsGone, message))
+        }
+        lease.mayCommit = statement.kind.mayCommit
+        if !facts.contains(.readsDiagnostics) { restoreInsertID(on: connection) }
+        let stream = ReplyStream(statement, isDriver: scope.state.isDriver, applied: environment.applied, connection: connection) { stream, end in
+            guard let plan = statement.idPlan else {
+                ids.ran(statement, end, stream)
+                return finish(statement, end, stream, lease)
+            }
+            ids.complete(plan, statement, end, stream) { finish(statement, $0, stream, lease) }
+        }
+        lease.stream = stream
+        if lease.mayCommit, environment.commitsWait { connections.watchCommit(of: statement, lease) }
+        connection.execute(statement.statement.sql, as: statement.statement.form, stream)
+    }
+
+    /// Functions, triggers and views may read LAST_INSERT_ID() whatever the statement's text says.
+    private func restoreInsertID(on connection: MariaDBConnection) {
+        let (id, session) = (scope.local.lastInsertID, scope.identity.number)
+        let isRight = connection.insertID == id && (connection.insertIDOwner == session || connection.isInsertIDCertain)
+        connection.insertIDOwner = session
+        guard !isRight else { return }
+        // This is pipelined, because it can fail only together with the connection.
+        connection.query("SET last_insert_id=\(id)") { _ in }
+        (connection.insertID, connection.isInsertIDCertain) = (id, true)
+    }
+
+    private func finish(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if let gtid = stream.gtid { environment.committed(gtid) }
+        guard lease.isActive else { return environment.orphanedCommits.ended(lease.connection) }
+        lease.stream = nil
+        lease.stopWatchingCommit()
+        if let gtid = stream.gtid { scope.local.lastGTID = gtid }
+        if case .success = end, statement.kind.facts.contains(.setsCharset), let name = Charsets.unreadableCharset(of: lease.connection) {
+            let message = "in the character set \(name) the node can't tell where names end, so the session was set back to utf8mb4; use utf8mb4"
+            return fail(statement, ReplyError(.unknownStatement, message), stream, lease)
+        }
+        let unreported = statement.kind.facts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
+        guard !unreported.isEmpty else { return renewDefaults(statement, end, stream, lease) }
+        lease.connection.read(variables: unreported) { if lease.isActive { renewDefaults(statement, end, stream, lease) } }
+    }
+
+    private func renewDefaults(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        // A SET GLOBAL may have taken effect even if a later statement of the request failed.
+        guard statement.kind.classes.contains(.serverAdministration) else { return conclude(statement, end, stream, lease) }
+        environment.ask({ $0.renewDefaults($1) }, done: { _ in if lease.isActive { conclude(statement, end, stream, lease) } })
+    }
+
+    private func conclude(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        switch end {
+        case .failure(let error): failed(statement, error, stream, lease)
+        case .success(let result):
+            guard let gtid = stream.gtid else { return succeeded(statement, result, stream, lease) }
+            lease.awaitQuorum(Position(gtid)) { error in
+                if let error { fail(statement, error, stream, lease) } else { succeeded(statement, result, stream, lease) }
+            }
+        }
+    }
+
+    /// Answers with the node's own error although the statement ran.
+    private func fail(_ statement: LocalStatement, _ error: ReplyError, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        stream.fail(error)
+        recordEffects(of: statement, on: lease.connection)
+        connections.settle()
+        statement.done(.failed(nil))
+    }
+
+    private func succeeded(_ statement: LocalStatement, _ result: ResultEnd, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        let (connection, facts) = (lease.connection, statement.kind.facts)
+        stream.close(result)
+        // Writing the reply may have found the client gone.
+        guard lease.isActive else { return }
+        if result.warnings > 0 { connection.hasMessages = true }
+        executor.sharedReads.learn(from: statement, stream, result)
+        if stream.insertID != 0 {
+            (scope.local.lastInsertID, connection.insertID, connection.insertIDOwner) = (stream.insertID, stream.insertID, scope.identity.number)
+        }
+        recordEffects(of: statement, on: connection)
+        if scope.local.succeeded(statement.kind, changedSession: stream.changedSession) { connection.isTainted = true }
+        if facts.contains(.opensForWriting) { connections.makeReadOnlyOnSlave(connection) }
+        // ROW_COUNT() after a write is rare, and no reason to make other sessions wait.
+        let mayBeAsked =
+            result.warnings > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
+            || statement.kind.isWrite && environment.pool.inUse < environment.pool.limits.connectionsMax / 2
+        connections.settle(retainingDiagnostics: mayBeAsked)
+        statement.done(.succeeded())
+    }
+
+    private func failed(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if isRefusalOfRole(error) { return refusedForRole(statement, stream, lease) }
+        environment.common.noteError(error)
+        if error.lostConnection { return connectionLost(statement, error, stream, lease) }
+        stream.fail(error.number == Self.unknownTable ? statement.unknownTableError ?? error.reply : error.reply)
+        guard lease.isActive else { return }
+        let (pins, database) = (scope.local.pins, scope.local.database)
+        lease.connection.hasMessages = true
+        recordEffects(of: statement, on: lease.connection)
+        // The server does not report what a write committed before it failed.
+        if statement.kind.isWrite { lease.connection.isTainted = true }
+        scope.local.failed(statement.kind, errorNumber: error.number, pinsBefore: pins)
+        connections.settle(retainingDiagnostics: true)
+        // A USE may have started from another session's database, and the connection is still there.
+        if connections.pinned == nil, statement.statement.onlyChangesDatabase { scope.local.database = database }
+        statement.done(.failed(nil))
+    }
+
+    private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        let pins = scope.local.pins
+        connections.lose(lease.connection)
+        if statement.mayRetry, pins.isEmpty, !stream.hasWritten, environment.mayRepeat(statement.kind, after: error) {
+            var again = statement
+            again.mayRetry = false
+            return executor.run(again)
+        }
+        let isRolledBack = pins == .transaction && !statement.kind.mayEndInCommit
+        // A KILL has ended its own connection on purpose.
+        stream.fail(statement.kind.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
+        statement.done(.failed(.node(.connectionLost)))
+    }
+
+    /// Whether the server refused a write because it is a slave's, or was one when the connection was set up.
+    private func isRefusalOfRole(_ error: DatabaseError) -> Bool {
+        switch error.number {
+        // ER_OPTION_PREVENTS_STATEMENT, which other options raise too, and ER_READ_ONLY_MODE.
+        case 1290: error.text.contains("--read-only")
+        case 1836: true
+        // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, unless the client itself may have asked for READ ONLY.
+        case 1792: !scope.local.inTransaction && (environment.role == .slave || connections.pinned == nil)
+        default: false
+        }
+    }
+
+    private func refusedForRole(_ statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        // Part of a multi-statement request or a procedure may have taken effect.
+        let isSingle = statement.kind.statementCount == 1 && !statement.kind.facts.contains(.callsRoutine) && stream.gtid == nil
+        let mayBeRerouted = statement.mayBeRerouted && isSingle && !scope.local.inTransaction && !stream.hasWritten
+        recordEffects(of: statement, on: lease.connection)
+        connections.settle()
+        // The server's own message names options that a client cannot know of.
+        let advice = "nothing of it was done: send it to the master at \(environment.node.masterWords)"
+        let error =
+            environment.role == .master
+            ? ReplyError(.notReady, "the master is being changed, and nothing of this was done; try again shortly")
+            : ReplyError(.notMaster, "this changes data, by a function that it calls perhaps, which a slave does not; \(advice)")
+        if mayBeRerouted { return statement.done(.rejected(error)) }
+        stream.fail(error)
+        statement.done(.failed(error.code))
+    }
+
+    private func recordEffects(of statement: LocalStatement, on connection: MariaDBConnection) {
+        let classes = statement.kind.classes
+        // A failed insert, or one inside a routine, may leave an insert ID that no reply reported.
+        if !statement.kind.isPlainRead { connection.isInsertIDCertain = false }
+        // A function may have taken a lock, or left other state that the server does not report.
+        if statement.kind.facts.contains(.callsFunction) { connection.isTainted = true }
+        if classes.contains(.tableDefinition) { environment.common.views.ask() }
+        if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.rightsChanged() }
+        if classes.contains(.drop), statement.kind.droppedTables == nil { environment.pool.databaseDropped() }
+        scope.local.ran(statement.kind, isDriver: scope.state.isDriver)
+    }
+}
+
+extension SessionEnvironment {
+    /// Whether a read may run again after its connection broke. It may if it was never sent, or if the whole database was stopped.
+    /// Otherwise it may have been killed on purpose.
+    func mayRepeat(_ kind: Classification, after error: DatabaseError) -> Bool {
+        error.number == DatabaseError.closed.number || kind.isPlainRead && (node.notReady != nil || !node.isDatabaseUp)
+    }
+}

@@ -1,0 +1,97 @@
+import Authentication
+import EventLoop
+import MySQLProtocol
+import SystemIO
+import TLS
+
+/// Receives the master's replies on a forwarded connection.
+protocol ForwardedConnectionOwner: AnyObject {
+    /// Receives the first reply, which is a line of text so that a node of another version can explain its refusal.
+    func greeted(_ line: [UInt8])
+    func received(_ part: ForwardedReply)
+    /// - Parameter isMalformed: whether the peer sent something that is not a reply.
+    func connectionEnded(isMalformed: Bool)
+}
+
+/// On a slave: a session's connection to the master's node.
+final class ForwardedConnection: ChannelHandler, FileReceiver {
+    private static let greetingBytesMax = 4096
+
+    private let channel: Channel
+    /// Nil once it is closed.
+    private var owner: (any ForwardedConnectionOwner)?
+    private var packets = PacketReader(payloadBytesMax: ForwardedReply.bytesMax)
+    private var greeting: [UInt8]? = []
+    var drainedAgain: (() -> Void)?
+
+    /// Takes the descriptor over.
+    init(
+        _ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to address: String, _ owner: any ForwardedConnectionOwner
+    ) throws(SystemError) {
+        self.owner = owner
+        channel = Channel(loop, try DescriptorReserve.leave(descriptor))
+        try channel.start(self)
+        encryption.secure(channel, to: address)
+    }
+
+    func write(_ request: [UInt8]) { channel.write(request) }
+    func send(file bytes: [UInt8]) { write(ClientRequest.filePart(bytes).forwarded) }
+    var isFull: Bool { channel.isFull }
+    func pauseReading() { channel.pauseReading() }
+    func resumeReading() { channel.resumeReading() }
+
+    /// Nothing is told after this.
+    func close() {
+        owner = nil
+        channel.close()
+    }
+
+    func received(_ bytes: UnsafeRawBufferPointer) {
+        packets.append(takeGreeting(bytes))
+        do throws(PacketError) {
+            while channel.isOpen, let part = try packets.next({ payload, _ in take(payload) }) {
+                if !part { return malformed() }
+            }
+        } catch {
+            malformed()
+        }
+    }
+
+    private func take(_ payload: UnsafeRawBufferPointer) -> Bool {
+        guard let part = ForwardedReply(payload) else { return false }
+        owner?.received(part)
+        return true
+    }
+
+    private func malformed() {
+        guard channel.isOpen else { return }
+        owner?.connectionEnded(isMalformed: true)
+    }
+
+    /// Gives what comes behind it.
+    private func takeGreeting(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        guard var line = greeting else { return bytes }
+        let end = bytes.firstIndex(of: UInt8(ascii: "\n"))
+        line.append(contentsOf: bytes[..<(end ?? bytes.count)])
+        guard line.count <= Self.greetingBytesMax else {
+            malformed()
+            return UnsafeRawBufferPointer(start: nil, count: 0)
+        }
+        greeting = end == nil ? line : nil
+        if end != nil { owner?.greeted(line) }
+        return UnsafeRawBufferPointer(rebasing: bytes[(end.map { $0 + 1 } ?? bytes.count)...])
+    }
+
+    func drained() {
+        let heard = drainedAgain
+        drainedAgain = nil
+        heard?()
+    }
+
+    func inputEnded() { owner?.connectionEnded(isMalformed: false) }
+
+    func ended(_ end: ChannelEnd) {
+        drained()
+        if end != .closedHere { owner?.connectionEnded(isMalformed: false) }
+    }
+}

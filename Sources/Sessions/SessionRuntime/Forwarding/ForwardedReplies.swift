@@ -1,0 +1,52 @@
+import ClusterModel
+import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import SessionMachine
+import StatementGate
+
+/// On the master: tells the slave's node that passes a session on what comes of it.
+final class ForwardedReplies: ReplySink {
+    private let channel: Channel
+    private var sequence: UInt8 = 0
+
+    init(_ channel: Channel) { self.channel = channel }
+
+    var isFull: Bool { channel.isFull }
+    var isOver: Bool { !channel.takesMore }
+    var writtenBytes: UInt64 { channel.writtenTotal }
+
+    private func send(_ kind: ForwardedReply.Kind, _ payload: UnsafeRawBufferPointer) {
+        channel.write { PacketWriter.frame(lead: kind.rawValue, payload, sequence: &sequence, into: &$0) }
+    }
+
+    private func send(_ kind: ForwardedReply.Kind, _ payload: [UInt8]) { payload.withUnsafeBytes { send(kind, $0) } }
+
+    func columns(_ columns: [ColumnDefinition]) {
+        for (index, column) in columns.enumerated() { send(index == columns.count - 1 ? .lastColumn : .column, column.payload) }
+    }
+
+    func row(_ row: borrowing ResultRow) { send(.row, row.payload) }
+
+    func piece(_ piece: PayloadPiece) { send(.rowPiece, piece.forwarded) }
+
+    func prepared(_ statement: PreparedStatement) { send(.prepared, statement.forwarded) }
+
+    func wantsFile(_ name: [UInt8]) { send(.wantsFile, name) }
+
+    func progress(_ report: [UInt8]) { send(.progress, report) }
+
+    func ended(_ end: ResultEnd) { send(.ended, end.forwarded) }
+
+    func failed(_ error: ReplyError) { send(.failed, error.forwarded) }
+
+    func done(_ fields: [ReplyField]) { send(.done, fields.flatMap(\.forwarded)) }
+
+    /// Ends a reply with the state that the session now has on this node.
+    func settled(_ pins: PinReasons, mode: LexicalMode) {
+        var bytes: [UInt8] = []
+        bytes.append(littleEndian: pins.rawValue)
+        bytes.append(mode.forwarded)
+        send(.settled, bytes)
+    }
+}

@@ -1,0 +1,197 @@
+import ClusterModel
+import MySQLProtocol
+import SessionMachine
+import StatementGate
+
+/// A part of a reply on its way from the master's node to the slave's that passed the statement on: as the database gave it, so that any front end can write it.
+///
+/// Each is a packet: a byte for its kind, then what belongs to it. Behind the last part of a reply comes `settled`.
+enum ForwardedReply {
+    enum Kind: UInt8 { case column = 1, lastColumn, row, rowPiece, ended, failed, done, settled, prepared, wantsFile, progress }
+
+    /// One is larger by no more than a row that is forwarded whole, and what stands before it.
+    static let bytesMax = 4 << 20
+
+    case column(ColumnDefinition, isLast: Bool)
+    case row(UnsafeRawBufferPointer)
+    case rowPiece(PayloadPiece)
+    case prepared(PreparedStatement)
+    case wantsFile([UInt8])
+    case progress([UInt8])
+    case ended(ResultEnd)
+    case failed(ReplyError)
+    case done([ReplyField])
+    /// What the session holds on the master now, and how texts are read there.
+    case settled(PinReasons, LexicalMode)
+
+    /// Nil where the packet is none of these.
+    init?(_ payload: UnsafeRawBufferPointer) {
+        guard let kind = payload.first.flatMap(Kind.init) else { return nil }
+        let rest = UnsafeRawBufferPointer(rebasing: payload[1...])
+        var reader = PayloadReader(rest)
+        do {
+            switch kind {
+            case .column, .lastColumn: self = .column(try ColumnDefinition(payload: rest), isLast: kind == .lastColumn)
+            case .row: self = .row(rest)
+            case .rowPiece: self = .rowPiece(try PayloadPiece(&reader))
+            case .wantsFile: self = .wantsFile([UInt8](rest))
+            case .progress: self = .progress([UInt8](rest))
+            case .prepared: self = .prepared(try PreparedStatement(&reader))
+            case .ended: self = .ended(try ResultEnd(&reader))
+            case .failed:
+                guard let error = try ReplyError(&reader) else { return nil }
+                self = .failed(error)
+            case .done:
+                var fields: [ReplyField] = []
+                while !reader.rest.isEmpty { fields.append(try ReplyField(&reader)) }
+                self = .done(fields)
+            case .settled:
+                self = .settled(PinReasons(rawValue: try reader.integer(UInt16.self)), LexicalMode(forwarded: try reader.integer(UInt8.self)))
+            }
+        } catch {
+            return nil
+        }
+    }
+}
+
+extension PayloadReader {
+    fileprivate mutating func text() throws(ShortPayload) -> String { String(decoding: try lengthEncodedString(), as: UTF8.self) }
+}
+
+extension [UInt8] {
+    fileprivate mutating func append(text: String) { append(lengthEncoded: Array(text.utf8)) }
+}
+
+extension PayloadPiece {
+    private enum Flag { static let first: UInt8 = 1, last: UInt8 = 2, beginsPacket: UInt8 = 4 }
+
+    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+        let (flags, packetBytes) = (try reader.integer(UInt8.self), try reader.integer(UInt32.self))
+        self.init(
+            bytes: reader.rest, packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil, isFirst: flags & Flag.first != 0,
+            isLast: flags & Flag.last != 0)
+    }
+
+    var forwarded: [UInt8] {
+        var head = [(isFirst ? Flag.first : 0) | (isLast ? Flag.last : 0) | (packetBytes == nil ? 0 : Flag.beginsPacket)]
+        head.append(littleEndian: UInt32(packetBytes ?? 0))
+        return head + bytes
+    }
+}
+
+extension PreparedStatement {
+    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+        self.init()
+        warnings = try reader.integer(UInt16.self)
+        let name = [UInt8](try reader.lengthEncodedString())
+        database = name.isEmpty ? nil : name
+        let count = try reader.lengthEncodedInteger()
+        while !reader.rest.isEmpty {
+            let column = try ColumnDefinition(payload: try reader.lengthEncodedString())
+            if parameters.count < count { parameters.append(column) } else { columns.append(column) }
+        }
+    }
+
+    var forwarded: [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.append(littleEndian: warnings)
+        bytes.append(lengthEncoded: database ?? [])
+        bytes.append(lengthEncoded: UInt64(parameters.count))
+        for column in parameters + columns { bytes.append(lengthEncoded: column.payload) }
+        return bytes
+    }
+}
+
+extension ResultEnd {
+    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+        self.init()
+        affected = try reader.lengthEncodedInteger()
+        insertID = try reader.lengthEncodedInteger()
+        warnings = try reader.lengthEncodedInteger()
+        status = ServerStatus(rawValue: try reader.integer(UInt16.self))
+        more = try reader.integer(UInt8.self) != 0
+        let told = try reader.text()
+        position = told == "-" ? .start : GTID(told).map { Position($0) }
+        info = [UInt8](try reader.lengthEncodedString())
+        session = [UInt8](reader.rest)
+    }
+
+    var forwarded: [UInt8] {
+        var bytes: [UInt8] = []
+        for number in [affected, insertID, warnings] { bytes.append(lengthEncoded: number) }
+        bytes.append(littleEndian: (status ?? .autocommit).rawValue)
+        bytes.append(more ? 1 : 0)
+        bytes.append(text: position?.description ?? "")
+        bytes.append(lengthEncoded: info)
+        return bytes + session
+    }
+}
+
+extension ReplyError {
+    /// Nil: a code that this node does not know.
+    fileprivate init?(_ reader: inout PayloadReader) throws(ShortPayload) {
+        let (number, word, state) = (try reader.integer(UInt16.self), try reader.text(), try reader.text())
+        let message = try reader.lengthEncodedString()
+        if word.isEmpty {
+            self.init(number: number, state: state, message: [UInt8](message))
+        } else {
+            guard let code = ProtocolErrorCode(rawValue: word) else { return nil }
+            self.init(code, String(decoding: message, as: UTF8.self))
+        }
+    }
+
+    var forwarded: [UInt8] {
+        var (bytes, number, word): ([UInt8], UInt16, String) = ([], 0, "")
+        switch code {
+        case .database(let told): number = told
+        case .node(let told): word = told.rawValue
+        }
+        bytes.append(littleEndian: number)
+        bytes.append(text: word)
+        bytes.append(text: state)
+        bytes.append(lengthEncoded: message)
+        return bytes
+    }
+}
+
+extension ReplyField {
+    private enum Kind { static let word: UInt8 = 0, text: UInt8 = 1, number: UInt8 = 2 }
+
+    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+        let (kind, name) = (try reader.integer(UInt8.self), try reader.text())
+        switch kind {
+        case Kind.word: self = .word(name)
+        case Kind.text: self = .text(name, try reader.text())
+        case Kind.number: self = .number(name, try reader.lengthEncodedInteger())
+        default: throw ShortPayload()
+        }
+    }
+
+    var forwarded: [UInt8] {
+        var bytes: [UInt8] = []
+        switch self {
+        case .word(let word):
+            bytes.append(Kind.word)
+            bytes.append(text: word)
+        case .text(let name, let value):
+            bytes.append(Kind.text)
+            bytes.append(text: name)
+            bytes.append(text: value)
+        case .number(let name, let value):
+            bytes.append(Kind.number)
+            bytes.append(text: name)
+            bytes.append(lengthEncoded: value)
+        }
+        return bytes
+    }
+}
+
+extension LexicalMode {
+    fileprivate init(forwarded bits: UInt8) {
+        self = .standard
+        (ansiQuotes, noBackslashEscapes, oracle) = (bits & 1 != 0, bits & 2 != 0, bits & 4 != 0)
+        charset = ClientCharset(rawValue: bits >> 3) ?? .unreadable
+    }
+
+    var forwarded: UInt8 { (ansiQuotes ? 1 : 0) | (noBackslashEscapes ? 2 : 0) | (oracle ? 4 : 0) | charset.rawValue << 3 }
+}

@@ -1,0 +1,193 @@
+import Authentication
+import ClusterModel
+import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import NodeConfig
+import NodeCore
+import NodeLogging
+import SessionMachine
+import TLS
+
+/// Runs a slave session's statements on the master: performs the actions of its `ForwardingMachine`, and relays the replies.
+final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
+    private static let connectTimeoutMs = 3000
+
+    private let scope: SessionScope
+    private var dialer: Dialer?
+    private var connection: ForwardedConnection?
+    private var address: NodeAddress?
+    private var done: ((ExecutionOutcome) -> Void)?
+    private var largeRow = ForwardedRow()
+    private var columns: [ColumnDefinition] = []
+    private var columnCount = 0
+    private var hasTextRows = true
+
+    init(_ scope: SessionScope) { self.scope = scope }
+
+    private var environment: SessionEnvironment { scope.environment }
+
+    func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
+        (self.done, hasTextRows) = (done, execution.statement.form.isText)
+        let client = ForwardingMachine.Client(scope.state, hasAccount: scope.identity.account != nil)
+        perform(scope.state.master.execute(execution, for: client))
+    }
+
+    /// Sends a request that does not depend on the session's state.
+    func request(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
+        self.done = done
+        perform(scope.state.master.request(step, hasAccount: scope.identity.account != nil))
+    }
+
+    func interrupt() -> Bool {
+        perform(scope.state.master.interrupted())
+        return done != nil
+    }
+
+    func resume() { connection?.resumeReading() }
+    var fileReceiver: (any FileReceiver)? { connection }
+
+    func close() {
+        disconnect()
+        done = nil
+    }
+
+    /// Gives up a connection to a node that is no longer the master.
+    func masterChanged() {
+        let reason = "the master is another node now"
+        guard address != environment.node.masterAddress else { return }
+        guard scope.state.master.isRequestInFlight, let waiting = connection else { return giveUp(reason: reason) }
+        // The former master may still report the statement's result.
+        environment.loop.after(milliseconds: environment.settings.failover.electionTimeoutMs) { [weak self] in
+            if let self, connection === waiting, address != environment.node.masterAddress { giveUp(reason: reason) }
+        }
+    }
+
+    func giveUp(reason: String) { if connection != nil || dialer != nil { lose(reason) } }
+
+    // MARK: Actions
+
+    private func perform(_ actions: [ForwardingMachine.Action]) {
+        for action in actions {
+            switch action {
+            case .connect: connect()
+            case .send(let step): connection?.write(encode(step))
+            case .sendInterrupt: connection?.write(ClientRequest.interruption.forwarded)
+            case .disconnect: disconnect()
+            case .finish(let outcome): done.take()?(outcome)
+            }
+        }
+    }
+
+    private func lose(_ reason: String) { perform(scope.state.master.connectionLost(reason: reason)) }
+
+    private func connect() {
+        guard let master = environment.node.masterAddress else { return lose(environment.node.noMasterWords) }
+        address = master
+        dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, timeoutMs: Self.connectTimeoutMs) { this, result in
+            this.dialer = nil
+            do {
+                let environment = this.environment
+                this.connection = try ForwardedConnection(environment.loop, try result.get(), environment.common.encryption, to: "\(master)", this)
+                this.perform(this.scope.state.master.connected())
+            } catch {
+                this.lose("\(master): \(error)")
+            }
+        }
+    }
+
+    private func disconnect() {
+        dialer.take()?.cancel()
+        connection.take()?.close()
+        (largeRow, columns) = (ForwardedRow(), [])
+    }
+
+    private func encode(_ step: ForwardingStep) -> [UInt8] {
+        func line(_ command: String) -> [UInt8] { Array("\(command)\n".utf8) }
+        switch step {
+        case .greeting: return line(".forwarded \(environment.node.id) \(ForwardingGreeting.version)")
+        case .login:
+            let secret = environment.common.encryption.secret(to: environment.node.masterAddress?.description ?? "")
+            return scope.identity.account.map { ClientRequest.logIn(ForwardedLogin($0, by: secret)).forwarded } ?? []
+        case .options(let options, let isDriver): return ClientRequest.begin(options, isDriver: isDriver).forwarded
+        case .database(let name): return ClientRequest.sql(SQLText.use(name)).forwarded
+        case .setting(let sql): return ClientRequest.sql(sql).forwarded
+        case .autocommitOff: return ClientRequest.sql(Statement.autocommitOff).forwarded
+        case .consistency(let level): return line(".consistency \(level.rawValue)")
+        case .transactionID(let id): return line(".id \(id)")
+        case .commitID(let id): return ClientRequest.commitID(id).forwarded
+        case .statement(let statement): return ClientRequest.statement(statement.sql, statement.form).forwarded
+        case .closeCursor(let statement): return ClientRequest.closeCursor(statement).forwarded
+        case .outcome(let id, _): return line(".outcome \(id)")
+        }
+    }
+
+    // MARK: Replies
+
+    func greeted(_ line: [UInt8]) {
+        if let problem = ForwardingGreeting.problem(in: line, from: address?.description ?? "-", environment.node.configuration) {
+            return lose(problem)
+        }
+        if let actions = scope.state.master.greeted() { perform(actions) } else { protocolViolated() }
+    }
+
+    func received(_ part: ForwardedReply) {
+        let end: ForwardingMachine.ReplyEnd?
+        switch part {
+        case .settled(let pins, let mode):
+            guard let actions = scope.state.master.settled(pins: pins, mode: mode) else { return protocolViolated() }
+            return perform(actions)
+        // The master closes a session that has been idle for too long.
+        case .failed(let error) where scope.state.master.isIdle: return lose("the master ended it: \(error.words)")
+        case .failed(let error): end = .error(error)
+        case .ended(let result): end = result.more ? nil : .result(result)
+        case .done(let fields): end = .fields(fields)
+        case .column, .row, .rowPiece, .prepared, .wantsFile, .progress: end = nil
+        }
+        switch scope.state.master.received(end) {
+        case .discard: break
+        case .protocolViolation: protocolViolated()
+        case .relay:
+            guard relay(part) else { return protocolViolated() }
+            if scope.replies.isFull { connection?.pauseReading() }
+        }
+    }
+
+    func connectionEnded(isMalformed: Bool) { if isMalformed { protocolViolated() } else { lose("the connection to it ended") } }
+
+    /// Returns false for a malformed row.
+    private func relay(_ part: ForwardedReply) -> Bool {
+        let replies = scope.replies
+        switch part {
+        case .column(let column, let isLast):
+            columns.append(column)
+            guard isLast else { break }
+            let all = columns
+            (columns, columnCount) = ([], all.count)
+            replies.columns(all)
+        case .row(let payload):
+            guard !hasTextRows || RowFields.isWhole(payload, count: columnCount) else { return false }
+            replies.row(ResultRow(payload: payload))
+        case .rowPiece(let piece):
+            // The write may find the client gone, which resets `largeRow`.
+            var row = largeRow
+            row.take(piece, into: replies)
+            if connection != nil { largeRow = row }
+        case .prepared(let statement): replies.prepared(statement)
+        case .wantsFile(let name): replies.wantsFile(name)
+        case .progress(let report): replies.progress(report)
+        case .ended(let end): replies.ended(end)
+        case .failed(let error): replies.failed(error)
+        case .done(let fields): replies.done(fields)
+        case .settled: break
+        }
+        return true
+    }
+
+    /// The session's state on the other side can no longer be known, so the connection is given up.
+    private func protocolViolated() {
+        let reason = "the peer at \(environment.node.masterWords) does not follow the forwarding protocol of this version"
+        environment.log.warning("a session's connection to the master was dropped", ["why": reason])
+        lose(reason)
+    }
+}

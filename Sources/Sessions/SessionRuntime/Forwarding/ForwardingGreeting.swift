@@ -1,0 +1,34 @@
+import ClusterModel
+import Consensus
+import NodeCore
+import TextProtocol
+
+/// The exchange that opens a forwarded session: `.forwarded <slave> <version>`, and one line of text in reply.
+enum ForwardingGreeting {
+    static let version = 5
+
+    /// Returns the reason why this node does not accept the session, if any.
+    static func refusal(of slave: NodeID, version: Int, _ node: NodeFacts) -> ReplyError? {
+        guard version == Self.version else {
+            return ReplyError(.badRequest, "the nodes are of different versions, so writes can't be forwarded: upgrade them all")
+        }
+        guard node.role == .master else { return ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterWords)") }
+        guard node.removed.contains(slave) else { return nil }
+        return ReplyError(.removed, "node \(slave) was removed from the cluster; to join again it needs an empty data directory")
+    }
+
+    /// The reply names the master's data directory, by which the slave knows that it has reached its own cluster.
+    static func reply(_ node: NodeFacts) -> [ReplyField] { [.text("folder", String(node.uuid.prefix(8)))] }
+
+    /// Returns the reason why the slave cannot use a connection that got this reply, if any.
+    static func problem(in line: [UInt8], from address: String, _ configuration: Configuration) -> String? {
+        var reader = ReplyReader(lineBytesMax: line.count + 1)
+        (line + [UInt8(ascii: "\n")]).withUnsafeBytes { reader.append($0) }
+        if case .error(let failure)? = try? reader.next(), let error = ReplyError(failure) { return "the master answered \(error.words)" }
+        guard line.starts(with: "OK".utf8) else { return "the peer at \(address) is not a node" }
+        let key = "folder=".utf8
+        guard configuration.isKnown, let field = line.split(separator: UInt8(ascii: " ")).first(where: { $0.starts(with: key) }) else { return nil }
+        let prefix = String(decoding: field.dropFirst(key.count).prefix { $0 > UInt8(ascii: " ") }, as: UTF8.self)
+        return configuration.members.contains { $0.uuid.prefix(8) == prefix } ? nil : "the node at \(address) is the master of another cluster"
+    }
+}

@@ -1,0 +1,44 @@
+import CSystem
+import ClusterModel
+package import EventLoop
+package import NodeConfig
+import NodeCore
+import NodeLogging
+package import SystemIO
+
+/// Threads for loops that serve clients.
+@LoopActor package struct ClientThreads {
+    let all: [(LoopExecutor, EventLoop)]
+    let http: (LoopExecutor, EventLoop)
+
+    package init(_ settings: NodeSettings) throws(SystemError) {
+        var all: [(LoopExecutor, EventLoop)] = []
+        for number in 1...settings.clientLoops(cores: Int(ddb_core_count())) {
+            let executor = LoopExecutor("ddbnode.clients-\(number)")
+            all.append((executor, try executor.makeLoop()))
+        }
+        self.all = all
+        let executor = LoopExecutor("ddbnode.http")
+        http = (executor, try executor.makeLoop())
+    }
+}
+
+/// A loop that serves clients, with the thread that it runs on. What it owns is not Sendable, so it stays here: the compiler sees to that.
+package actor ClientLoop {
+    private nonisolated let executor: LoopExecutor
+    package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
+    package private(set) var service: ClientService?
+    nonisolated let meter = LoopMeter()
+
+    /// Runs on that executor, which has a loop already or is to get one.
+    init(_ executor: LoopExecutor) { self.executor = executor }
+
+    func begin(_ loop: sending EventLoop, _ common: ClientsInCommon, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
+        service = ClientService(SessionEnvironment(loop, common, services, node, log: log, meter: meter))
+    }
+
+    /// Runs `body` here, in a turn of the loop; in the order in which it is given.
+    package nonisolated func post(_ body: @escaping @Sendable (ClientService) -> Void) {
+        executor.post { self.assumeIsolated { if let service = $0.service { body(service) } } }
+    }
+}

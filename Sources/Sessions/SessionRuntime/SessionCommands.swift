@@ -1,0 +1,143 @@
+import AdminAPI
+import AdminService
+import Authentication
+import ClusterModel
+import EventLoop
+import LocalDatabase
+import MariaDBConnector
+import NodeConfig
+import NodeCore
+import SessionMachine
+import TextProtocol
+
+/// Answers a session's dot commands. Admin commands go to `AdminGateway`; the others concern the session itself.
+struct SessionCommands {
+    private static let waitMsDefault: UInt64 = 60_000
+    private static let waitMsMax: UInt64 = 86_400_000
+
+    let scope: SessionScope
+    let statements: StatementDriver
+    let session: ClientSession
+
+    private var environment: SessionEnvironment { scope.environment }
+    private var identity: ClientIdentity { scope.identity }
+
+    func perform(_ command: Command) {
+        guard identity.isAllowed || command.isAllowedBeforeLogin else { return session.answer(.authRequired) }
+        if command.needsData, let refusal = environment.node.dataRefusal { return session.answer(refusal) }
+        switch command {
+        case .admin(let command): environment.admin.perform(command, for: identity, done: answer)
+        case .forwarded, .link, .peer, .format: session.client?.perform(command)
+        case .ping: session.answer(.pong(node: environment.node.id, role: environment.node.reportedRole.rawValue))
+        case .role:
+            let node = environment.node
+            session.answer(.role(node.reportedRole.rawValue, node: node.id, epoch: node.epoch, master: node.masterAddress))
+        case .help: answer(.success(.table(AdminTable(["command", "what"], CommandHelp.all.map { [$0.usage, $0.what] }))))
+        case .quit:
+            session.answer(.bye)
+            session.client?.closeWhenSent()
+        case .auth(let user, let password): logIn(user, password)
+        case .whoami: describeClient()
+        case .wait(let position, let milliseconds): wait(for: position, Int(min(milliseconds ?? Self.waitMsDefault, Self.waitMsMax)))
+        case .kill(let number, let isQuery): SessionKiller(scope: scope).kill(session: number, isQuery: isQuery, done: statements.killEnded)
+        case .outcome(let id): findOutcome(of: id)
+        case .id(let id):
+            scope.state.ids.next = id
+            session.answer([.text("id", id.description)])
+        case .consistency(let level):
+            scope.machine.reads.consistency = level
+            session.answer([.text("consistency", level.rawValue)])
+        case .maxStaleness(let milliseconds):
+            scope.machine.reads.maxStalenessMs = milliseconds.map { Int(clamping: $0) }
+            session.answer([.text("max_staleness_ms", milliseconds.map { "\($0)" } ?? "off")])
+        case .reset:
+            statements.reset(keepsLogin: true)
+            scope.machine.reads = ReadPolicy()
+            session.answer([])
+        }
+    }
+
+    private func answer(_ result: Result<AdminResult, ReplyError>) {
+        switch result.map(\.presentation) {
+        case .failure(let error): session.answer(error)
+        case .success(.fields(let fields)): session.answer(fields)
+        case .success(.table(let table)):
+            scope.replies.table(table.columns, table.rows, position: table.position)
+            session.requestAnswered()
+        }
+    }
+
+    private func logIn(_ user: [UInt8], _ password: [UInt8]) {
+        guard environment.settings.authentication == .accounts else {
+            return session.answer(ReplyError(.auth, "this node asks for no user and password (authentication is \"none\")"))
+        }
+        guard !identity.isOverdue else { return session.disconnect(with: .loginTimedOut) }
+        session.logOut()
+        identity.logIn(user: user, password: password) { session.answer($0, or: [.text("user", String(decoding: user, as: UTF8.self))]) }
+    }
+
+    private func describeClient() {
+        let method =
+            switch identity.method {
+            case .account: identity.account == nil ? "nothing" : "password"
+            case .dataDirectory: "folder"
+            case .clusterSecret: "secret"
+            case .certificate: "certificate"
+            }
+        Privilege.operateCluster.check(identity) { refusal in
+            session.answer([
+                .text("user", identity.account?.user ?? "-"), .text("from", identity.remoteAddress ?? "local"), .text("by", method),
+                .text("tls", identity.agreement?.version ?? "off"), .text("operator", refusal == nil ? "yes" : "no"),
+            ])
+        }
+    }
+
+    private func wait(for position: Position, _ milliseconds: Int) {
+        statements.wait(for: position, milliseconds: milliseconds) { isReached in
+            guard isReached else {
+                let message = "this node has applied \(environment.applied.value), not yet \(position), after \(milliseconds) ms; see .status"
+                return session.answer(ReplyError(.waitTimeout, message))
+            }
+            environment.ask {
+                $1($0.wasRolledBack(position))
+            } done: { wasRolledBack in
+                let message = "there is another transaction in the place of \(position): that one was rolled back when the master changed"
+                session.answer(wasRolledBack ? ReplyError(.waitTimeout, message) : nil, or: [.text("gtid", environment.applied.value.description)])
+            }
+        }
+    }
+
+    private func findOutcome(of id: TransactionID) {
+        let lookup = OutcomeLookup(environment)
+        guard environment.role == .slave else {
+            return lookup.findOnMaster(id) { result in
+                do throws(ReplyError) { session.answer(try result.get().fields) } catch { session.answer(error) }
+            }
+        }
+        lookup.findLocally(id) { result in
+            guard identity.isConnected else { return }
+            // A transaction that is applied here is committed. Only the master knows about any other.
+            if case .success(let outcome?) = result { return session.answer(outcome.fields) }
+            // Two nodes that each take the other for the master would ask each other forever.
+            guard scope.state.isForwarded else { return statements.askMasterForOutcome(of: id) }
+            session.answer(ReplyError(.notMaster, "only the master knows; it is at \(environment.node.masterWords)"))
+        }
+    }
+}
+
+extension Command {
+    fileprivate var isAllowedBeforeLogin: Bool {
+        switch self {
+        case .ping, .help, .quit, .auth, .forwarded, .link, .peer: true
+        case .admin, .role, .format, .wait, .reset, .consistency, .maxStaleness, .kill, .whoami, .id, .outcome: false
+        }
+    }
+
+    /// Whether a witness or a removed node refuses it. `AdminGateway` checks the admin commands.
+    fileprivate var needsData: Bool {
+        switch self {
+        case .wait, .id, .outcome, .kill: true
+        case .admin, .ping, .role, .format, .reset, .auth, .consistency, .maxStaleness, .whoami, .help, .quit, .link, .peer, .forwarded: false
+        }
+    }
+}

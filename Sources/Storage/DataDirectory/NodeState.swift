@@ -1,0 +1,104 @@
+package import ClusterModel
+package import Consensus
+
+extension NodeDirectory {
+    /// The node state that persists across restarts.
+    package struct State {
+        /// Generated once, when the data directory is created.
+        package var uuid: String
+        /// Nil until the master assigns one.
+        package var id: NodeID?
+        /// The initially configured role. The cluster determines the current role.
+        package var role: NodeKind
+        package var cluster: String
+        /// The persistent election state: the epoch and the vote.
+        package var hardState = HardState.initial
+        /// Whether the node is master or last ran as one, so that its database may hold transactions that no other node has.
+        package var wrote = false
+        /// Whether other nodes may have received this database's writes before they were durable here.
+        package var readAhead = false
+        /// Whether this node's member list disabled elections while other nodes may still elect under the previous list.
+        package var othersMayElect = false
+        /// The end of this node's writes as master, which may not be in the cluster's log. That must be resolved before the database
+        /// starts.
+        package var unsettled: Position?
+        /// The ID of the boot during which the database last ran.
+        var boot: String?
+        /// A crash may have left the DDL statement after this position applied but unrecorded.
+        package var doubtAfter: Position?
+        /// Whether the journal has a mark file with its acknowledged position.
+        package var marksJournal = false
+        /// Whether a member list has been stored.
+        package var isListed = false
+        /// Whether the node was removed from its cluster.
+        package var isRemoved = false
+        /// Whether the node yielded to a rival master. It neither votes nor campaigns until its log is a prefix of another master's.
+        package var gaveWay = false
+        /// Set while an operator has paused failover. Only this master then campaigns without being asked.
+        package var pausedFor: NodeID?
+        /// On a witness, the nodes that it may vote for.
+        package var inSync: InSyncRecord?
+    }
+}
+
+/// An invalid line in the node state.
+package struct NodeStateFault: Error, CustomStringConvertible {
+    package let line: Substring
+
+    package var description: String { line.isEmpty ? "a required key is missing" : "\"\(line.prefix(80))\" is not a valid line" }
+}
+
+/// The text format: one `key=value` line for each value that is set. Unknown keys from later versions are ignored.
+extension NodeDirectory.State {
+    package var text: String {
+        let known = [
+            id.map { "id=\($0)" }, boot.map { "boot=\($0)" }, doubtAfter.map { "doubt=\($0)" }, "epoch=\(hardState.epoch)",
+            hardState.votedFor.map { "vote=\($0)" }, wrote ? "wrote=yes" : nil, readAhead ? "ahead=yes" : nil,
+            othersMayElect ? "elects=yes" : nil,
+            unsettled.map { "unsettled=\($0)" }, marksJournal ? "mark=yes" : nil, isListed ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil,
+            gaveWay ? "gaveway=yes" : nil, inSync.map { "insync=\($0.text)" }, pausedFor.map { "paused=\($0)" },
+        ]
+        return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(cluster)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
+    }
+
+    /// An unparsable value is an error and is never treated as absent.
+    package init(_ text: String) throws(NodeStateFault) {
+        var lines: [Substring: Substring] = [:]
+        for line in text.split(separator: "\n") {
+            guard let equals = line.firstIndex(of: "="), lines.updateValue(line[line.index(after: equals)...], forKey: line[..<equals]) == nil else {
+                throw NodeStateFault(line: line)
+            }
+        }
+        func value<Value>(_ key: Substring, _ read: (Substring) -> Value?) throws(NodeStateFault) -> Value? {
+            guard let text = lines[key] else { return nil }
+            guard let value = read(text) else { throw NodeStateFault(line: "\(key)=\(text)") }
+            return value
+        }
+        func flag(_ key: Substring) throws(NodeStateFault) -> Bool { try value(key) { $0 == "yes" ? true : nil } ?? false }
+        /// "-" is the position before the first transaction.
+        func position(_ key: Substring) throws(NodeStateFault) -> Position? {
+            try value(key) { $0 == "-" ? .start : GTID($0).map { Position($0) } }
+        }
+        let role = try value("role") { NodeKind(rawValue: String($0)) }
+        guard let uuid = lines["uuid"], !uuid.isEmpty, let role, let cluster = lines["cluster"] else { throw NodeStateFault(line: "") }
+        self.init(
+            uuid: String(uuid), id: try value("id") { NodeID($0) }, role: role, cluster: String(cluster), boot: lines["boot"].map { String($0) })
+        doubtAfter = try position("doubt")
+        let voted = try value("vote") { NodeID($0) }
+        if let epoch = try value("epoch", { UInt64($0) }) {
+            hardState = HardState(epoch: Epoch(rawValue: epoch), votedFor: voted)
+        } else if voted != nil {
+            throw NodeStateFault(line: "")
+        }
+        wrote = try flag("wrote")
+        readAhead = try flag("ahead")
+        othersMayElect = try flag("elects")
+        unsettled = try position("unsettled")
+        marksJournal = try flag("mark")
+        isListed = try flag("listed")
+        isRemoved = try flag("removed")
+        gaveWay = try flag("gaveway")
+        pausedFor = try value("paused") { NodeID($0) }
+        inSync = try value("insync") { InSyncRecord(text: String($0)) }
+    }
+}

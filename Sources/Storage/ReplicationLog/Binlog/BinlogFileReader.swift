@@ -1,0 +1,118 @@
+package import BinlogFormat
+import DataDirectory
+import Digests
+import EventLoop
+import Glibc
+import SystemIO
+
+/// Reads a journal or binlog file event by event. It buffers one chunk, or one event if that is larger.
+package struct BinlogFileReader: ~Copyable {
+    private static let chunkBytes = 1 << 20
+    private static let magic: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
+
+    package struct Event {
+        fileprivate let path: String
+        let header: EventHeader
+        /// The event's offset in the file.
+        package let offset: Int
+        package let bytes: ArraySlice<UInt8>
+
+        package var end: Int { offset + bytes.count }
+
+        /// Parses the complete event with `body`, reporting a failure as file damage.
+        func read<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(JournalProblem) -> Value {
+            do throws(BinlogError) {
+                return try bytes.withUnsafeBytes { event in Result { () throws(BinlogError) in try body(event) } }.get()
+            } catch {
+                throw damaged(error)
+            }
+        }
+
+        func checkChecksum() throws(JournalProblem) {
+            // A format description's checksum excludes one flag, so its parser verifies it instead.
+            guard header.type == .formatDescription || bytes.withUnsafeBytes({ verifyChecksum(event: $0, Digests.crc32) }) else {
+                throw damaged(.badChecksum)
+            }
+        }
+
+        package func format() throws(JournalProblem) -> FormatDescription {
+            try read { event throws(BinlogError) in try FormatDescription(event: event, checksum: Digests.crc32) }
+        }
+
+        package func step(_ groups: inout GroupTracker) throws(JournalProblem) -> EventStep {
+            var tracker = groups
+            defer { groups = tracker }
+            return try read { event throws(BinlogError) in try tracker.received(event) }
+        }
+
+        package func damaged(_ error: BinlogError) -> JournalProblem { .damaged(file: path, JournalFault(error: error, offset: UInt64(offset))) }
+    }
+
+    package let path: String
+    private let descriptor: Int32
+    /// The file offset at which reading stops.
+    private let end: Int
+    /// The file offset of the next event.
+    private var offset: Int
+    private var buffer: [UInt8] = []
+    /// The buffer offset of the next event.
+    private var at = 0
+
+    /// Reads from the event at `offset` (by default the first) to the event that ends at `end` (by default the end of the file).
+    init(_ path: String, from offset: Int = Self.magic.count, upTo end: Int? = nil) throws(JournalProblem) {
+        self.path = path
+        self.offset = offset
+        descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
+        var status = stat()
+        let isOpen = descriptor >= 0 && fstat(descriptor, &status) == 0
+        let failure = SystemError("open")
+        self.end = min(end ?? Int(status.st_size), Int(status.st_size))
+        guard isOpen else { throw .system(path, failure) }
+        guard try read(Self.magic.count, from: 0) == Self.magic else { throw .damaged(file: path, JournalFault(error: .badMagic, offset: 0)) }
+    }
+
+    deinit { if descriptor >= 0 { close(descriptor) } }
+
+    /// Returns the next event, or nil at the end of the file. The caller verifies the checksum. Throws `damaged` if the bytes are not an
+    /// event or the file ends inside one.
+    package mutating func next() throws(JournalProblem) -> Event? {
+        guard offset < end else { return nil }
+        if buffer.count - at < EventHeader.byteCount { try fill(Self.chunkBytes) }
+        guard let header = buffer.withUnsafeBytes({ EventHeader(UnsafeRawBufferPointer(rebasing: $0[at...])) }) else { throw damaged(.truncated) }
+        do throws(BinlogError) { try header.checkLength() } catch { throw damaged(error) }
+        guard header.eventBytes <= end - offset else { throw damaged(.truncated) }
+        if buffer.count - at < header.eventBytes { try fill(max(Self.chunkBytes, header.eventBytes)) }
+        guard header.eventBytes <= buffer.count - at else { throw damaged(.truncated) }
+        let event = Event(path: path, header: header, offset: offset, bytes: buffer[at..<(at + header.eventBytes)])
+        at += header.eventBytes
+        offset += header.eventBytes
+        return event
+    }
+
+    /// Returns the offset of the first valid event at or after `start`, ignoring any bytes before it, or nil if there is none.
+    static func soundEvent(in path: String, from start: Int) throws(JournalProblem) -> Int? {
+        let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
+        defer { close(descriptor) }
+        let search = SoundEventSearch(checksum: Digests.crc32)
+        var offset = start
+        while true {
+            let chunk = try DiskFile.read(descriptor, path, from: offset, count: chunkBytes + SoundEventSearch.eventBytesMax)
+            if chunk.isEmpty { return nil }
+            if let found = chunk.withUnsafeBytes({ search.first(in: $0, places: chunkBytes) }) { return offset + found }
+            offset += chunkBytes
+        }
+    }
+
+    private func damaged(_ error: BinlogError) -> JournalProblem { .damaged(file: path, JournalFault(error: error, offset: UInt64(offset))) }
+
+    private mutating func fill(_ count: Int) throws(JournalProblem) {
+        buffer = try read(min(count, end - offset), from: offset)
+        at = 0
+    }
+
+    /// Returns fewer than `count` bytes at the end of the file.
+    private func read(_ count: Int, from offset: Int) throws(JournalProblem) -> [UInt8] {
+        try DiskFile.read(descriptor, path, from: offset, count: count)
+    }
+}

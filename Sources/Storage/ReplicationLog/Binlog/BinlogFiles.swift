@@ -1,0 +1,104 @@
+package import BinlogFormat
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import Glibc
+import SystemIO
+
+/// The binlog files of a stopped database.
+package struct BinlogFiles {
+    package let directory: String
+    /// Oldest first.
+    package let paths: [String]
+    /// Whether the machine went down after the files were written. Unsynced blocks may then be missing before blocks that reached the disk.
+    private let mayHaveHoles: Bool
+
+    package init(_ directory: String, mayHaveHoles: Bool = false) throws(JournalProblem) {
+        self.mayHaveHoles = mayHaveHoles
+        self.directory = directory
+        let list = directory + "/binlog.index"
+        let text: String?
+        do throws(SystemError) { text = try TextFile.read(list) } catch { throw .system(list, error) }
+        paths = (text ?? "").split(separator: "\n").map { line in
+            line.hasPrefix("/") ? String(line) : directory + "/" + (line.hasPrefix("./") ? line.dropFirst(2) : line)
+        }
+        guard !paths.isEmpty else { throw .noBinlog(directory: directory) }
+    }
+
+    /// Returns the files from the crash recovery checkpoint on. All transactions in earlier files are durable in the tables.
+    func sinceCheckpoint() throws(JournalProblem) -> ArraySlice<String> {
+        for path in paths.reversed() {
+            guard let named = try lastCheckpoint(in: path, isNewest: path == paths.last) else { continue }
+            guard let first = paths.firstIndex(where: { $0.hasSuffix("/" + named) }) else { throw .checkpointMissing(file: path, named: named) }
+            return paths[first...]
+        }
+        return paths[...]
+    }
+
+    /// Fsyncs the newest file. The database synced each earlier file before starting the next.
+    package func syncNewest() throws(JournalProblem) {
+        let path = paths[paths.count - 1]
+        let descriptor = open(path, O_RDONLY | O_CLOEXEC)
+        defer { if descriptor >= 0 { close(descriptor) } }
+        guard descriptor >= 0, fsync(descriptor) == 0 else { throw .system(path, SystemError("fsync")) }
+    }
+
+    /// Returns the format description of the newest file.
+    package func newestFormat() throws(JournalProblem) -> FormatDescription {
+        var reader = try BinlogFileReader(paths[paths.count - 1])
+        guard let event = try reader.next() else { throw .noStateAtHead(file: reader.path) }
+        return try event.format()
+    }
+
+    private func lastCheckpoint(in path: String, isNewest: Bool) throws(JournalProblem) -> String? {
+        var found: String?
+        try forEachEvent(of: path, isNewest: isNewest) { event throws(JournalProblem) in
+            guard event.header.type == .binlogCheckpoint else { return }
+            found = try event.read { bytes throws(BinlogError) in try BinlogCheckpoint(event: bytes).file }
+        }
+        return found
+    }
+
+    /// Returns the history that precedes a file, counting only transactions written by cluster masters.
+    static func historyBefore(_ path: String) throws(JournalProblem) -> LogHistory {
+        var reader = try BinlogFileReader(path)
+        while let event = try reader.next(), event.header.type != .gtid {
+            guard event.header.type == .gtidList else { continue }
+            try event.checkChecksum()
+            let list = try event.read { bytes throws(BinlogError) in try GTIDList(event: bytes) }
+            return LogHistory(state: list.gtids.filter { $0.writer != nil })
+        }
+        throw .noStateAtHead(file: path)
+    }
+
+    /// Calls `body` for each event in a file. A torn tail is treated as the end of the newest file, or of a file whose writer crashed.
+    func forEachEvent(
+        of path: String, isNewest: Bool, _ body: (BinlogFileReader.Event) throws(JournalProblem) -> Void
+    ) throws(JournalProblem) {
+        var mayBeTorn = isNewest
+        do throws(JournalProblem) {
+            var reader = try BinlogFileReader(path)
+            while let event = try reader.next() {
+                if event.header.type == .formatDescription, event.header.flags & EventHeader.inUse != 0 { mayBeTorn = true }
+                if event.header.type == .startEncryption { throw event.damaged(.encrypted) }
+                try event.checkChecksum()
+                try body(event)
+            }
+        } catch {
+            guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.isTear else { throw error }
+            // No valid event follows a torn tail, so finding one means corruption.
+            if !mayHaveHoles, try BinlogFileReader.soundEvent(in: path, from: Int(fault.offset)) != nil { throw error }
+        }
+    }
+}
+
+extension BinlogError {
+    /// Whether this error is typical of a file whose end was only partly written to disk.
+    fileprivate var isTear: Bool {
+        switch self {
+        case .truncated, .tooLarge, .badChecksum, .badMagic, .malformed: true
+        case .noFormatDescription, .encrypted, .unsupportedVersion, .checksumsOff, .outsideGroup, .groupInterrupted, .gap, .incident: false
+        }
+    }
+}

@@ -1,0 +1,400 @@
+package import BinlogFormat
+import CSystem
+package import ClusterModel
+package import Consensus
+import DataDirectory
+import Digests
+import EventLoop
+import Glibc
+package import Replication
+import SystemIO
+
+/// A write operation on the journal. Commands run in order.
+package enum JournalCommand: Sendable {
+    case format(FormatDescription)
+    /// All transactions that these bytes complete have the same writer. `through` is the last of them.
+    case append([UInt8], through: GTID?, wholeBytes: Int)
+    case dropOpenGroup
+
+    package var bytes: Int { if case .append(let bytes, _, _) = self { bytes.count } else { 64 } }
+}
+
+/// The event loop's view of the journal's files.
+package struct JournalState: Equatable, Sendable {
+    /// The files as a reader sees them: the complete transactions written so far.
+    package var index: JournalIndex
+    package var written: Position
+    package var durable: Position
+    /// The writers of the journal and of the log that precedes it.
+    package var history: LogHistory
+    /// Whether the journal has never held data or been given a start position.
+    package var isNew: Bool
+    /// The highest position that the node has acknowledged.
+    package var promise: JournalMark.Promise
+    /// The problems found by the last scan of the files.
+    package var findings: [JournalFinding]
+}
+
+/// The journal's files: an append-only copy of the master's events in MariaDB's binlog file format.
+///
+/// Not thread-safe: one serial queue owns it.
+package final class JournalFiles: @unchecked Sendable {
+    /// The number of most recent writers listed in a file header. The scanner cannot hold a larger header.
+    static let headWritersMax = 2000
+    private static let aheadBytes = 1 << 20
+    /// The most bytes that a sync may write and still count as short.
+    private static let shortBytesMax = 256 << 10
+    /// Writeback starts after this many bytes of a large transaction, so that the final sync is shorter.
+    private static let earlyBytes = 8 << 20
+
+    package let directory: String
+    package private(set) var findings: [JournalFinding]
+    private let mark: JournalMark
+    private let segmentBytes: Int
+    /// The index of the durable data.
+    package private(set) var index: JournalIndex
+    private var descriptor: Int32 = -1
+    private var format: FormatDescription?
+    /// The size of the newest file, and the offset at which its last complete transaction ends.
+    private var size = 0
+    private var wholeSize = 0
+    /// The preallocated length of the newest file, zero-filled after `size`. A sync that does not extend the file takes about half the
+    /// time.
+    private var reach = 0
+    private var last: Position
+    private var durableSize = 0
+    /// The offset up to which early writeback of an incomplete transaction was started.
+    private var earlySize = 0
+    private var durableLast: Position
+    /// The writer history, which ends at `last`.
+    package private(set) var history: LogHistory
+    private var isNew: Bool
+    package private(set) var failures = 0
+
+    private init(_ opening: JournalOpening, segmentBytes: Int, start: LogHistory?) throws(JournalProblem) {
+        directory = opening.directory
+        mark = opening.mark
+        findings = opening.findings
+        self.segmentBytes = segmentBytes
+        guard let index = JournalIndex(opening.segments) else { throw .notContiguous }
+        self.index = index
+        isNew = index.last == nil && start == nil
+        history = start ?? opening.history
+        if let last = index.last, history.end != last { history = LogHistory(state: last.gtid.map { [$0] } ?? []) }
+        last = index.last ?? history.end
+        durableLast = last
+    }
+
+    deinit {
+        if descriptor >= 0 { close(descriptor) }
+    }
+
+    // MARK: Opening
+
+    /// Opens and repairs the journal. `findings` lists the problems found. `isMarked` is true if a mark file must already exist.
+    package static func open(directory: String, segmentBytes: Int, isMarked: Bool = false) throws(JournalProblem) -> (JournalFiles, JournalIndex) {
+        guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
+        var opening = JournalOpening(directory, try JournalMark(directory + ".mark", isExpected: isMarked))
+        try opening.run()
+        let start = opening.segments.isEmpty ? try opening.readStart() : nil
+        let files = try JournalFiles(opening, segmentBytes: segmentBytes, start: start)
+        if let newest = opening.segments.last {
+            try files.reopen(newest, opening.format)
+            try files.syncNewest()
+            JournalStart.forget(directory)
+        }
+        try files.beginMark(opening)
+        return (files, files.index)
+    }
+
+    /// Rescans and repairs the files as `open` does, keeping the same mark.
+    package func lookThrough() throws(JournalProblem) {
+        try finishWriting()
+        var opening = JournalOpening(directory, mark)
+        try opening.run()
+        guard let index = JournalIndex(opening.segments) else { throw .notContiguous }
+        if descriptor >= 0 { close(descriptor) }
+        descriptor = -1
+        (self.index, findings) = (index, opening.findings)
+        if let newest = opening.segments.last {
+            try reopen(newest, opening.format)
+            try syncNewest()
+        } else {
+            // The database's position determines where the journal restarts.
+            (format, isNew) = (nil, true)
+            (size, wholeSize, durableSize) = (0, 0, 0)
+        }
+        history = opening.history
+        last = index.last ?? .start
+        durableLast = last
+    }
+
+    private func beginMark(_ opening: JournalOpening) throws(JournalProblem) {
+        switch mark.found {
+        case .sound: try mark.note(last)
+        // An earlier version kept no mark. It acknowledged what is in the journal, unless some of that is lost.
+        case .none: try mark.begin(opening.hasDamage ? .unknown : .upTo(last))
+        case .missing, .damaged: try mark.begin(.unknown)
+        }
+    }
+
+    package static func path(_ directory: String, _ segment: JournalSegment) -> String { directory + "/" + segment.fileName }
+
+    /// Opens the newest file for appending and truncates anything past the segment's end.
+    private func reopen(_ segment: JournalSegment, _ format: FormatDescription?) throws(JournalProblem) {
+        if descriptor >= 0 { close(descriptor) }
+        let path = Self.path(directory, segment)
+        descriptor = Glibc.open(path, O_RDWR | O_CLOEXEC)
+        guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
+        self.format = format
+        (size, wholeSize, durableSize) = (segment.bytes, segment.bytes, segment.bytes)
+        try shorten(to: segment.bytes, path)
+    }
+
+    private func shorten(to bytes: Int, _ path: String) throws(JournalProblem) {
+        guard ftruncate(descriptor, bytes) == 0 else { throw .system(path, SystemError("ftruncate")) }
+        reach = bytes
+    }
+
+    /// Preallocates zeros ahead of the write position. A failure is ignored, because the real write reports a full disk.
+    private func preallocate(for bytes: Int) {
+        guard bytes <= Self.aheadBytes / 4, size + bytes > reach else { return }
+        let start = max(size, reach)
+        let zeros = [UInt8](repeating: 0, count: Self.aheadBytes)
+        do throws(JournalProblem) {
+            try DiskFile.write(zeros, to: descriptor, at: start, currentPath)
+            reach = start + zeros.count
+        } catch {
+            _ = ftruncate(descriptor, size)
+            reach = size
+        }
+    }
+
+    private func syncNewest() throws(JournalProblem) {
+        guard fsync(descriptor) == 0 else { throw .system(currentPath, SystemError("fsync")) }
+    }
+
+    // MARK: Writing
+
+    /// Runs the commands. After an error the journal is rolled back to its durable end. `failures` is the number of failures that the
+    /// caller has seen. Commands issued before it saw the latest one depend on lost data and are skipped.
+    ///
+    /// `isAwaited` is true if each write will be synced immediately.
+    package func write(_ commands: [JournalCommand], failures known: Int = 0, isAwaited: Bool = false) -> JournalProblem? {
+        guard known == failures else { return nil }
+        return orRollBack { () throws(JournalProblem) in for command in commands { try perform(command, isAwaited: isAwaited) } }
+    }
+
+    /// Whether a complete transaction is waiting to be synced.
+    var isBehind: Bool { descriptor >= 0 && durableSize < wholeSize }
+
+    /// Whether these commands fit in the newest file and leave little for the following sync to write.
+    package func isShort(_ commands: [JournalCommand]) -> Bool {
+        let isSameFormat = commands.allSatisfy { if case .format(let new) = $0 { new.served == format?.served } else { true } }
+        let end = commands.reduce(size) { $0 + $1.bytes }
+        return descriptor >= 0 && isSameFormat && end < segmentBytes && end - durableSize <= Self.shortBytesMax
+    }
+
+    /// Makes the complete transactions durable. After an error the journal is rolled back to its durable end.
+    func makeDurable() -> JournalProblem? {
+        orRollBack { () throws(JournalProblem) in try sync() }
+    }
+
+    private func orRollBack(_ body: () throws(JournalProblem) -> Void) -> JournalProblem? {
+        do throws(JournalProblem) {
+            try body()
+            return nil
+        } catch {
+            failures += 1
+            rollBack()
+            return error
+        }
+    }
+
+    private func perform(_ command: JournalCommand, isAwaited: Bool = false) throws(JournalProblem) {
+        switch command {
+        case .format(let new):
+            if descriptor >= 0, format?.served == new.served { return }
+            try beginSegment(new)
+        case .append(let bytes, let through, let wholeBytes):
+            if size == wholeSize, size >= segmentBytes, let format { try beginSegment(format) }
+            // Do not preallocate for the pieces of a large transaction, which is synced only when it is complete.
+            if isAwaited, through != nil { preallocate(for: bytes.count) }
+            try DiskFile.write(bytes, to: descriptor, at: size, currentPath)
+            size += bytes.count
+            reach = max(reach, size)
+            if size - max(earlySize, durableSize) >= Self.earlyBytes {
+                _ = ddb_begin_sync(descriptor)
+                earlySize = size
+            }
+            if let through {
+                wholeSize = size - bytes.count + wholeBytes
+                last = Position(through)
+                history.append(through)
+            }
+        case .dropOpenGroup:
+            guard descriptor >= 0, size > wholeSize else { return }
+            // Truncate, so that leftover bytes are never read after a shorter transaction overwrites their start.
+            try shorten(to: wholeSize, currentPath)
+            size = wholeSize
+        }
+    }
+
+    private var currentPath: String { index.segments.last.map { Self.path(directory, $0) } ?? directory }
+
+    /// Starts a new file. Its header is durable before the index refers to it.
+    private func beginSegment(_ format: FormatDescription) throws(JournalProblem) {
+        try sync()
+        if descriptor >= 0, reach > wholeSize {
+            try shorten(to: wholeSize, currentPath)
+            try syncNewest()
+        }
+        let segment = JournalSegment(number: (index.segments.last?.number ?? 0) + 1, after: last, last: last, bytes: 0)
+        let path = Self.path(directory, segment)
+        let opened = Glibc.open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
+        guard opened >= 0 else { throw .system(path, SystemError("open")) }
+        var head: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
+        head += format.served
+        head += ArtificialEvent.gtidList(Array(history.state.suffix(Self.headWritersMax)), serverID: last.gtid?.server ?? 1, checksum: Digests.crc32)
+        do throws(JournalProblem) {
+            try DiskFile.write(head, to: opened, at: 0, path)
+            guard fsync(opened) == 0 else { throw .system(path, SystemError("fsync")) }
+            try DiskFile.syncDirectory(directory)
+        } catch {
+            close(opened)
+            unlink(path)
+            throw error
+        }
+        if descriptor >= 0 { close(descriptor) }
+        descriptor = opened
+        self.format = format
+        (size, wholeSize, durableSize, earlySize) = (head.count, head.count, head.count, 0)
+        reach = size
+        index.began(segment)
+        index.grew(to: last, bytes: size)
+        isNew = false
+        if index.segments.count == 1 { JournalStart.forget(directory) }
+    }
+
+    private func sync() throws(JournalProblem) {
+        guard isBehind else { return }
+        guard fdatasync(descriptor) == 0 else { throw .system(currentPath, SystemError("fdatasync")) }
+        try mark.note(last)
+        durableSize = wholeSize
+        durableLast = last
+        index.grew(to: last, bytes: wholeSize)
+    }
+
+    private func rollBack() {
+        guard descriptor >= 0 else { return }
+        if ftruncate(descriptor, durableSize) != 0 {
+            // The leftover bytes could later be mistaken for transactions, so write nothing more to this file until it has been rescanned.
+            close(descriptor)
+            descriptor = -1
+        }
+        reach = durableSize
+        size = durableSize
+        wholeSize = durableSize
+        last = index.last ?? durableLast
+        history.cut(to: last)
+    }
+
+    package var state: JournalState {
+        var written = index
+        if isBehind { written.grew(to: last, bytes: wholeSize) }
+        return JournalState(
+            index: written, written: last, durable: index.last ?? durableLast, history: history, isNew: isNew, promise: mark.promise,
+            findings: findings)
+    }
+
+    // MARK: Purging
+
+    /// Removes the files that hold nothing past `position`, oldest first. The newest file is always kept.
+    package func purge(upTo position: Position) {
+        for segment in index.purge(upTo: position) { unlink(Self.path(directory, segment)) }
+    }
+
+    /// Removes all files and restarts the journal after `position`. `history` describes the preceding log. If it does not end at
+    /// `position`, it is ignored and nothing older than `position` is known.
+    package func startOver(after position: Position, history before: LogHistory? = nil) throws(JournalProblem) {
+        let known = before.flatMap { $0.end == position ? $0 : nil } ?? LogHistory(state: position.gtid.map { [$0] } ?? [])
+        // Write the start file first: it is ignored while any segment exists, and required once none does.
+        try JournalStart.write(directory, Array(known.state.suffix(Self.headWritersMax)))
+        try orSettle { () throws(JournalProblem) in try removeFiles(keeping: 0) }
+        index = .empty
+        format = nil
+        (size, wholeSize, durableSize) = (0, 0, 0)
+        last = position
+        durableLast = position
+        history = known
+        isNew = false
+        try mark.note(position)
+    }
+
+    // MARK: Acknowledged position
+
+    /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer counts this node's
+    /// copy.
+    package func promise(only position: Position) throws(JournalProblem) { try mark.set(.upTo(position)) }
+
+    /// Durably marks the acknowledged position as unknown.
+    package func forgetPromise() throws(JournalProblem) { try mark.set(.unknown) }
+
+    /// Raises the acknowledged position to the durable end again.
+    func noteDurable() throws(JournalProblem) { try mark.note(state.durable) }
+
+    /// Fsyncs the mark. May be called from another thread.
+    func syncMark() throws(JournalProblem) { try mark.sync() }
+
+    // MARK: Truncating
+
+    /// Makes the complete transactions durable and drops the rest.
+    func finishWriting() throws(JournalProblem) {
+        try sync()
+        try perform(.dropOpenGroup)
+    }
+
+    /// Truncates the journal at `position`, which ends at offset `bytes` of file `number`. The data must be durable, with no open
+    /// transaction.
+    func cutFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?) throws(JournalProblem) {
+        guard let at = index.segments.firstIndex(where: { $0.number == number }) else { preconditionFailure("a cut is in one of the files") }
+        try orSettle { () throws(JournalProblem) in
+            try removeFiles(keeping: at + 1)
+            let held = index.segments[at]
+            try reopen(JournalSegment(number: number, after: held.after, last: position, bytes: bytes), format)
+            index.grew(to: position, bytes: bytes)
+            try syncNewest()
+        }
+        settle(at: position)
+    }
+
+    /// Removes files newest first, so that a crash in between leaves a contiguous journal.
+    private func removeFiles(keeping count: Int) throws(JournalProblem) {
+        if descriptor >= 0 { close(descriptor) }
+        descriptor = -1
+        while index.segments.count > count, let newest = index.segments.last {
+            let path = Self.path(directory, newest)
+            guard unlink(path) == 0 || errno == ENOENT else { throw .system(path, SystemError("unlink")) }
+            index.removeNewest()
+        }
+        try DiskFile.syncDirectory(directory)
+    }
+
+    /// Runs `body`. After an error, resets the in-memory end of the journal to the end of the remaining files.
+    private func orSettle(_ body: () throws(JournalProblem) -> Void) throws(JournalProblem) {
+        do throws(JournalProblem) {
+            try body()
+        } catch {
+            // Reopen without a format, so that the next write starts a new file.
+            if let newest = index.segments.last { do throws(JournalProblem) { try reopen(newest, nil) } catch {} }
+            settle(at: index.last ?? last)
+            throw error
+        }
+    }
+
+    private func settle(at position: Position) {
+        last = position
+        durableLast = position
+        history.cut(to: position)
+    }
+}

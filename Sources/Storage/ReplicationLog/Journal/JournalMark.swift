@@ -1,0 +1,140 @@
+package import ClusterModel
+package import Consensus
+import DataDirectory
+import Digests
+import EventLoop
+import Glibc
+import SystemIO
+
+/// The highest position that the node has acknowledged, stored in a file next to the journal. It reveals a shortened journal, even if a
+/// whole file is gone.
+///
+/// The file holds one fixed-length record in its first sector, overwritten in place after each journal sync and before the acknowledgement
+/// is sent. The record is synced within a second. Until then only a power failure can bring back the previous record.
+///
+/// Not thread-safe, except for `sync()`.
+package final class JournalMark: @unchecked Sendable {
+    package enum Promise: Hashable, Sendable {
+        case upTo(Position)
+        /// The record is lost or damaged.
+        case unknown
+
+        /// The log end to use when voting.
+        package var logEnd: LogEnd {
+            switch self {
+            case .upTo(let position): LogEnd(position)
+            case .unknown: .unknown
+            }
+        }
+
+        /// The lowest acceptable position of another slave's snapshot, and whether that position is unknown.
+        package var floor: (position: Position, isUnknown: Bool) {
+            switch self {
+            case .upTo(let position): (position, false)
+            case .unknown: (.start, true)
+            }
+        }
+    }
+
+    /// The state of the record when the file was opened.
+    package enum Found: Equatable {
+        /// No record existed and none was expected: the journal is new or from an earlier version.
+        case none
+        case sound
+        case missing
+        case damaged
+    }
+
+    static let recordBytes = 128
+
+    package let path: String
+    package let found: Found
+    package private(set) var promise: Promise
+    /// Whether the file holds a valid record.
+    private(set) var isBegun: Bool
+    /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, but never
+    /// newer.
+    let isOfEarlierStart: Bool
+    private let start: String
+    private let descriptor: Int32
+
+    /// - Parameter isExpected: whether the file must already exist.
+    init(_ path: String, isExpected: Bool) throws(JournalProblem) {
+        self.path = path
+        let now = MachineStart.id ?? "-"
+        start = now
+        descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
+        var bytes = [UInt8](repeating: 0, count: Self.recordBytes + 1)
+        let count = pread(descriptor, &bytes, bytes.count, 0)
+        guard count >= 0 else {
+            let failure = SystemError("read")
+            close(descriptor)
+            throw .system(path, failure)
+        }
+        let record = Self.parse(bytes[..<count])
+        isOfEarlierStart = record.map { $0.start != "-" && now != "-" && $0.start != now } ?? false
+        promise = record?.promise ?? .unknown
+        isBegun = record != nil
+        found = record != nil ? .sound : count > 0 ? .damaged : isExpected ? .missing : .none
+    }
+
+    deinit { close(descriptor) }
+
+    // MARK: The record
+
+    private static func parse(_ bytes: ArraySlice<UInt8>) -> (start: String, promise: Promise)? {
+        guard bytes.count == recordBytes, bytes.last == UInt8(ascii: "\n") else { return nil }
+        let words = String(decoding: bytes.dropLast(), as: UTF8.self).split(separator: " ", omittingEmptySubsequences: true)
+        guard words.count == 4, words[0] == "acknowledged", Array(text(words[1...2]).utf8) == Array(bytes) else { return nil }
+        switch words[1] {
+        case "?": return (String(words[2]), .unknown)
+        case "-": return (String(words[2]), .upTo(.start))
+        default: return GTID(words[1]).map { (String(words[2]), .upTo(Position($0))) }
+        }
+    }
+
+    /// Formats the record: `acknowledged <position> <boot ID> <checksum>`, padded with spaces and ended by a newline.
+    private static func text(_ words: ArraySlice<Substring>) -> String {
+        let content = "acknowledged " + words.joined(separator: " ")
+        let line = content + " " + CheckedText.checksum(content)
+        return line + String(repeating: " ", count: max(0, recordBytes - 1 - line.utf8.count)) + "\n"
+    }
+
+    private func write(_ new: Promise) throws(JournalProblem) {
+        let word =
+            switch new {
+            case .upTo(let position): position.description
+            case .unknown: "?"
+            }
+        try DiskFile.write(Array(Self.text([word[...], start[...]]).utf8), to: descriptor, at: 0, path)
+        promise = new
+        isBegun = true
+    }
+
+    // MARK: Updating
+
+    /// Records that the journal is durable up to `position`. Call before acknowledging it. A higher mark is kept until the journal reaches
+    /// it again.
+    package func note(_ position: Position) throws(JournalProblem) {
+        guard case .upTo(let old) = promise, old != position, LogEnd(old) <= LogEnd(position) else { return }
+        try write(.upTo(position))
+    }
+
+    /// Replaces the record unconditionally and durably.
+    package func set(_ new: Promise) throws(JournalProblem) {
+        try write(new)
+        try sync()
+    }
+
+    /// Writes the first record, and makes it and the file's directory entry durable.
+    package func begin(_ new: Promise) throws(JournalProblem) {
+        try set(new)
+        try DiskFile.syncDirectory(TextFile.parent(of: path))
+    }
+
+    /// May be called from another thread.
+    package func sync() throws(JournalProblem) {
+        guard fdatasync(descriptor) == 0 else { throw .system(path, SystemError("fdatasync")) }
+    }
+}

@@ -1,0 +1,106 @@
+package import ClusterModel
+import Dispatch
+package import EventLoop
+import Replication
+
+/// A log read from a given position and encoded as link frames.
+@LoopActor package protocol LogStream: AnyObject {
+    /// Resumes the stream after `take` returned false.
+    func resume()
+    func close()
+}
+
+extension BinlogStream: LogStream {}
+
+/// Reads log files on a background queue and encodes them as link frames.
+@LoopActor package final class FileStream: LogStream {
+
+    private static let queue = DispatchQueue(label: "ddbnode.log-ship")
+
+    private let loop: EventLoop
+    /// Returns the next read operation, or nil if there is nothing to read for now.
+    private let next: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogPiece)?
+    /// Consumes a frame. Returning false pauses the stream until `resume()`.
+    private let take: @LoopActor (_ frame: [UInt8], _ last: Position?) -> Bool
+    private let failed: @LoopActor (String) -> Void
+    private var isReading = false
+    private var mayGoOn = true
+    private var isClosed = false
+
+    package init(
+        _ loop: EventLoop, next: @escaping @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogPiece)?,
+        take: @escaping @LoopActor ([UInt8], Position?) -> Bool, failed: @escaping @LoopActor (String) -> Void
+    ) {
+        self.loop = loop
+        self.next = next
+        self.take = take
+        self.failed = failed
+    }
+
+    /// Whether all available data has been delivered.
+    package var isAtEnd: Bool { !isReading && next() == nil }
+
+    /// Starts the next read if more data is available.
+    package func pump() {
+        guard !isClosed, !isReading, mayGoOn, let read = next() else { return }
+        isReading = true
+        loop.run(on: Self.queue) {
+            Result { () throws(JournalProblem) in try read() }
+        } done: { [self] in
+            self.read($0)
+        }
+    }
+
+    private func read(_ result: Result<LogPiece, JournalProblem>) {
+        isReading = false
+        guard !isClosed else { return }
+        switch result {
+        case .failure(let problem):
+            isClosed = true
+            failed("\(problem)")
+        case .success(let piece):
+            if !piece.events.isEmpty {
+                var frame: [UInt8] = []
+                (piece.isMore ? Frame.moreEvents(piece.events) : .events(piece.events)).encode(into: &frame)
+                mayGoOn = take(frame, piece.last)
+            }
+            pump()
+        }
+    }
+
+    package func resume() {
+        mayGoOn = true
+        pump()
+    }
+
+    package func close() { isClosed = true }
+}
+
+extension FileStream {
+    /// Streams the journal after `position`. A new master ships this before its database has applied it.
+    package static func ofJournal(
+        _ loop: EventLoop, _ journal: Journal, after position: Position, take: @escaping @LoopActor ([UInt8]) -> Bool,
+        failed: @escaping @LoopActor (String) -> Void
+    ) -> FileStream {
+        let reader = JournalReader(directory: journal.directory, after: position)
+        return FileStream(
+            loop,
+            next: {
+                let index = journal.index
+                guard reader.hasMore(in: index) else { return nil }
+                return { () throws(JournalProblem) in
+                    let isMore = reader.isWithinEvent
+                    do throws(JournalReadProblem) { return LogPiece(events: try reader.read(index), isMore: isMore) } catch { throw .unread(error) }
+                }
+            }, take: { frame, _ in take(frame) }, failed: failed)
+    }
+
+    /// Streams the binlog files of this node's stopped database, from `position` up to `end`, where the journal begins.
+    package static func ofBinlogFiles(
+        _ loop: EventLoop, directory: String, after position: Position, upTo end: Position, take: @escaping @LoopActor ([UInt8], Position?) -> Bool,
+        failed: @escaping @LoopActor (String) -> Void
+    ) -> FileStream {
+        let cursor = BinlogFileCursor(directory, after: position, upTo: end)
+        return FileStream(loop, next: { { () throws(JournalProblem) in try cursor.read() } }, take: take, failed: failed)
+    }
+}

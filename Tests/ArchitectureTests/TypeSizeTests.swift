@@ -1,0 +1,50 @@
+import Testing
+
+/// These checks see a type together with all of its extensions, so that slicing a class into files hides nothing.
+@Suite struct TypeSizeTests {
+    private static let classLinesMax = 600
+    /// The largest group of types that refer to each other, where it has more than three. Lower a number when its group shrinks.
+    private static let cycles: [String: Int] = [:]
+
+    @Test func `a class has at most 600 lines, with its extensions`() {
+        let declarations = Module.shipped.flatMap(\.files).flatMap(\.declarations)
+        let sizes = Dictionary(grouping: declarations, by: \.name).filter { $0.value.contains { ["class", "actor"].contains($0.keyword) } }
+        #expect(sizes.count > 100)
+        for (name, parts) in sizes {
+            let lines = parts.map(\.lines.count).reduce(0, +)
+            #expect(lines <= Self.classLinesMax, "\(name) has \(lines) lines: give part of its state to another type")
+        }
+    }
+
+    @Test func `a file that only extends types is named Type+Topic`() {
+        for file in Module.shipped.flatMap(\.files) {
+            let declarations = file.declarations.filter { !($0.lines.first?.contains("private ") ?? false) }
+            guard !declarations.isEmpty, declarations.allSatisfy({ $0.keyword == "extension" }) else { continue }
+            #expect(declarations.contains { file.name.hasPrefix($0.name.hasPrefix("[") ? "Array+" : "\($0.name)+") }, "\(file.path)")
+        }
+    }
+
+    @Test func `groups of types that refer to each other stay small`() {
+        for module in Module.shipped {
+            let cycle = largestCycle(in: module)
+            #expect(cycle.count <= Self.cycles[module.name] ?? 3, "\(module.name): \(cycle.count) types: \(cycle.sorted())")
+        }
+    }
+
+    /// A reference in an extension counts as one of the extended type.
+    private func largestCycle(in module: Module) -> Set<String> {
+        let declarations = module.files.flatMap(\.declarations)
+        let types = Set(declarations.filter { $0.keyword != "extension" }.map(\.name))
+        var uses: [String: Set<String>] = [:]
+        for declaration in declarations where types.contains(declaration.name) {
+            let identifiers = SourceFile(path: "", text: declaration.lines.joined(separator: "\n")).identifiers
+            uses[declaration.name, default: []].formUnion(types.intersection(identifiers.map(String.init)))
+        }
+        let reachable = uses.mapValues { direct in
+            var (found, next) = (Set<String>(), Array(direct))
+            while let type = next.popLast() { if found.insert(type).inserted { next += uses[type] ?? [] } }
+            return found
+        }
+        return reachable.map { type, reached in reached.filter { reachable[$0]?.contains(type) == true } }.max { $0.count < $1.count } ?? []
+    }
+}

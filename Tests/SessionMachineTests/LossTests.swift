@@ -1,0 +1,67 @@
+import ClusterModel
+import Testing
+
+@testable import SessionMachine
+
+@Suite struct LossTests {
+    private let insert = "INSERT INTO t VALUES (1)"
+
+    /// Returns a driver's session on a slave, with a transaction that has written.
+    private func writing() -> SimulatedSession {
+        var session = SimulatedSession(.slave, isDriver: true)
+        session.send("BEGIN")
+        session.send(insert)
+        return session
+    }
+
+    @Test func `a lost COMMIT is resolved by asking the next master`() throws {
+        let gtid = try #require(GTID("0-257-9"))
+        let cases: [([TransactionOutcome?], SessionMachine.Reply)] = [
+            ([.committed(gtid)], .ok(ResultEnd(status: .autocommit, position: Position(gtid)))),
+            ([nil, .open, .committed(gtid)], .ok(ResultEnd(status: .autocommit, position: Position(gtid)))),
+            ([.open, .notCommitted], .error(.commitRolledBack)), ([], .error(.masterConnectionLost)),
+        ]
+        for (outcomes, expected) in cases {
+            var session = writing()
+            (session.fault, session.outcomes) = (.lostAfterRunning, outcomes)
+            #expect(session.send("COMMIT") == [expected], "\(outcomes)")
+            #expect(session.send(insert) == [.written], "the session goes on")
+        }
+    }
+
+    @Test func `only a transaction that cannot have committed is reported as rolled back`() {
+        var session = writing()
+        session.fault = .lostAfterRunning
+        #expect(session.send(insert).first?.error?.isRolledBack == true)
+        session = SimulatedSession(.slave, isDriver: true)
+        session.fault = .lostAfterRunning
+        #expect(session.send(insert) == [.error(.masterConnectionLost)])
+    }
+
+    @Test func `the rest of a lost transaction is refused until the client ends it`() {
+        for ending in ["ROLLBACK", "BEGIN"] {
+            var session = writing()
+            session.loseMaster()
+            for sql in [insert, insert, "SELECT 1", "COMMIT"] { #expect(session.send(sql).map(\.error?.code) == [.node(.connectionLost)]) }
+            #expect(session.runs.count == 2)
+            #expect(session.send(ending) + session.send(insert) == [.written, .written])
+        }
+    }
+
+    @Test func `a BEGIN that was pipelined before the client knew of the loss is refused`() {
+        var session = writing()
+        session.fault = .lostBeforeRunning
+        session.send(insert)
+        #expect(session.send("BEGIN", pipelined: true).map(\.error?.code) == [.node(.connectionLost)])
+        #expect(session.send("BEGIN") == [.written])
+    }
+
+    @Test func `a statement that cannot have had an effect is sent again, and a write is not`() {
+        for (sql, runs) in [("BEGIN", 2), (insert, 1)] {
+            var session = SimulatedSession(.slave)
+            session.fault = .lostAfterRunning
+            session.send(sql)
+            #expect(session.runs.count == runs, "\(sql)")
+        }
+    }
+}

@@ -1,0 +1,62 @@
+import ClusterModel
+import Testing
+
+@testable import SessionMachine
+
+@Suite struct RoutingTests {
+    private func location(of sql: String, after earlier: [String], on role: Role) -> Execution.Location? {
+        var session = SimulatedSession(role)
+        for statement in earlier { session.send(statement) }
+        #expect(session.send(sql) == [.written])
+        return session.runs.last?.location
+    }
+
+    @Test(
+        arguments: [
+            ([], "SELECT * FROM t", .local), ([], "SHOW TABLES", .local), ([], "START TRANSACTION READ ONLY", .local), ([], "COMMIT", .local),
+            ([], "SET time_zone = '+01:00'", .local), ([], "SHOW WARNINGS", .local), (["INSERT INTO t VALUES (1)"], "SELECT * FROM t", .local),
+            (["BEGIN", "COMMIT"], "SELECT * FROM t", .local), (["START TRANSACTION READ ONLY"], "INSERT INTO t VALUES (1)", .local),
+            ([], "INSERT INTO t VALUES (1)", .master), ([], "SELECT * FROM t FOR UPDATE", .master), ([], "BEGIN", .master),
+            ([], "SET @a = 1", .master), ([], "CALL p()", .master), ([], "SELECT GET_LOCK('a', 1)", .master), ([], "SET autocommit = 0", .master),
+            ([], "CREATE TEMPORARY TABLE t (a INT)", .master), (["BEGIN"], "SELECT * FROM t", .master), (["SET @a = 1"], "SELECT @a", .master),
+            (["INSERT INTO t VALUES (1)"], "SHOW WARNINGS", .master),
+        ] as [([String], String, Execution.Location)])
+    func `a slave runs a statement where its state and its effects belong`(_ earlier: [String], _ sql: String, _ expected: Execution.Location) {
+        #expect(location(of: sql, after: earlier, on: .slave) == expected)
+        #expect(location(of: sql, after: earlier, on: .master) == .local)
+    }
+
+    @Test func `a write waits for a master until its deadline, and a read does not wait`() {
+        var session = SimulatedSession(.slave)
+        session.node.knowsMaster = false
+        #expect(session.send("SELECT 1") == [.written] && session.nowMs == 0)
+        #expect(session.send("INSERT INTO t VALUES (1)").map(\.error?.code) == [.node(.masterUnreachable)])
+        #expect(session.nowMs == session.node.clientWaitMs && session.runs.count == 1)
+    }
+
+    @Test func `a switchover holds new writes and lets an open transaction finish`() {
+        var (open, idle) = (SimulatedSession(.master), SimulatedSession(.master))
+        open.send("BEGIN")
+        (open.node.holdsWrites, idle.node.holdsWrites) = (true, true)
+        #expect(open.send("INSERT INTO t VALUES (1)") + open.send("COMMIT") == [.written, .written])
+        #expect(idle.send("INSERT INTO t VALUES (1)") == [.error(.switchoverInProgress)] && idle.runs.isEmpty)
+        #expect(idle.send("SELECT 1") == [.written])
+    }
+
+    @Test func `a setting survives a change of role, and a transaction does not`() {
+        var session = SimulatedSession(.master)
+        session.send("SET time_zone = '+01:00'")
+        session.changeRole()
+        #expect(session.send("INSERT INTO t VALUES (1)") == [.written] && session.machine.state.master.session.settings.count == 1)
+        session.send("BEGIN")
+        session.changeRole()
+        #expect(session.send("INSERT INTO t VALUES (1)").map(\.error?.code) == [.node(.connectionLost)])
+    }
+
+    @Test func `a killed statement never runs`() {
+        var session = SimulatedSession(.master)
+        session.machine.killed(request: 1)
+        #expect(session.send("INSERT INTO t VALUES (1)") == [.error(.interrupted)] && session.runs.isEmpty)
+        #expect(session.send("INSERT INTO t VALUES (1)") == [.written])
+    }
+}

@@ -1,0 +1,168 @@
+import ClusterModel
+import MySQLProtocol
+import StatementGate
+
+@testable import SessionMachine
+
+/// Drives a `SessionMachine` as `StatementDriver` does, against a model of the local database and of the master.
+struct SimulatedSession {
+    /// What goes wrong with the next statement that reaches a database.
+    enum Fault: CaseIterable {
+        case lostBeforeSending, lostBeforeRunning, lostAfterRunning, lostAfterReplying, unreachable
+    }
+
+    /// One database connection.
+    struct Connection {
+        /// The number of the request that began the open transaction.
+        var transaction: UInt64?
+        var hasVariables = false
+
+        var pins: PinReasons { (transaction == nil ? PinReasons() : .transaction).union(hasVariables ? .variables : []) }
+    }
+
+    struct Run: Equatable {
+        let request: UInt64
+        let location: Execution.Location
+        /// The transaction that the statement ran in, or nil if it ran under autocommit.
+        let transaction: UInt64?
+    }
+
+    var machine = SessionMachine(roleChanges: 0)
+    var node = NodeConditions()
+    var fault: Fault?
+    /// The answers to successive lookups of a lost COMMIT. After the last one, no node can say.
+    var outcomes: [TransactionOutcome?] = []
+    /// Called with the machine between two steps, to deliver events that do not fit its phase.
+    var meddle: (inout SessionMachine, _ pending: SessionMachine.Action, SessionContext) -> Void = { _, _, _ in }
+    private(set) var runs: [Run] = []
+    private(set) var replies: [SessionMachine.Reply] = []
+    private(set) var request: UInt64 = 0
+    private(set) var nowMs = 0
+    private var local: Connection?
+    private var remote: Connection?
+
+    init(_ role: Role, isDriver: Bool = false) {
+        (node.role, node.knowsMaster, node.wasReady, node.clientWaitMs, node.readWaitMs) = (role, true, true, 200, 100)
+        machine.state.began(LoginOptions(), isDriver: isDriver, node)
+    }
+
+    var context: SessionContext {
+        var connection = LocalConnection()
+        if local != nil { connection.status = .pinned }
+        return SessionContext(node: node, connection: connection, applied: .start, lastRequest: request, nowMs: nowMs)
+    }
+
+    mutating func changeRole() { (node.role, node.roleChanges) = (node.role == .master ? .slave : .master, node.roleChanges + 1) }
+
+    /// Breaks the connection to the master between two statements.
+    mutating func loseMaster() { if remote != nil { _ = forward(machine.state.master.connectionLost(reason: "test")) } }
+
+    /// Sends a statement. It starts a new turn unless it is `pipelined` behind the previous one.
+    @discardableResult mutating func send(_ sql: String, pipelined: Bool = false) -> [SessionMachine.Reply] {
+        if !pipelined { machine.state.turnBegan() }
+        let before = replies.count
+        request += 1
+        var pending = machine.statementReceived(Array(sql.utf8), .text, number: request, context)
+        for _ in 0..<1000 where !pending.isEmpty { pending += perform(pending.removeFirst()) }
+        fault = nil
+        return Array(replies[before...])
+    }
+
+    private mutating func perform(_ action: SessionMachine.Action) -> [SessionMachine.Action] {
+        let before = context
+        meddle(&machine, action, before)
+        switch action {
+        case .classify(let sql, let form):
+            let kind = try? sql.withUnsafeBytes { classify($0, mode: .standard, prepared: PreparedStatements()) }.get()
+            let refusal = kind == nil ? ReplyError(.unknownStatement, "test") : nil
+            return machine.classified(GateVerdict(kind.map { Statement(sql, $0, form: form) }, refusal: refusal), before)
+        case .backOff(let milliseconds):
+            nowMs += milliseconds
+            return machine.backoffEnded(context)
+        case .confirmPosition: return machine.positionConfirmed(.success(.start), before)
+        case .awaitPosition: return machine.waitEnded(isReached: true, before)
+        case .measureStaleness: return machine.stalenessMeasured(0, before)
+        case .explainUnavailability: return machine.unavailabilityExplained(nil)
+        case .checkSyntax: return machine.syntaxChecked(serverError: nil, .succeeded(), before)
+        case .execute(let execution):
+            let client = ForwardingMachine.Client(machine.state, hasAccount: false)
+            let outcome =
+                execution.location == .local ? runLocally(execution.statement) : forward(machine.state.master.execute(execution, for: client))
+            return outcome.map { machine.executed($0, context) } ?? []
+        case .lookUpCommit(_, let afterMs):
+            nowMs += afterMs
+            return machine.commitLookedUp(outcomes.isEmpty ? nil : outcomes.removeFirst(), context)
+        case .adjust(.closeMasterConnection): remote = nil
+        case .adjust(.suspendLocalConnection), .adjust(.closeLocalConnections): local = nil
+        case .adjust(.switchAutocommitOff): break
+        case .reply(let reply): replies.append(reply)
+        }
+        return []
+    }
+
+    private mutating func run(_ kind: Classification, on connection: Connection, at location: Execution.Location) -> Connection {
+        var connection = connection
+        runs.append(Run(request: request, location: location, transaction: connection.transaction))
+        if case .begin? = kind.transaction { connection.transaction = request }
+        if kind.endsTransaction { connection.transaction = nil }
+        if !kind.facts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { connection.hasVariables = true }
+        return connection
+    }
+
+    private mutating func runLocally(_ statement: Statement) -> ExecutionOutcome {
+        var connection = local ?? Connection()
+        if machine.state.local.settingsToReplay != nil {
+            machine.state.local.settingsReplayed()
+            connection.hasVariables = true
+        }
+        if let fault = fault.take() {
+            if fault == .lostAfterRunning { _ = run(statement.kind, on: connection, at: .local) }
+            local = nil
+            machine.state.local.connectionLost()
+            return .failed(.node(.connectionLost))
+        }
+        connection = run(statement.kind, on: connection, at: .local)
+        machine.state.local.ran(statement.kind, isDriver: machine.state.isDriver)
+        _ = machine.state.local.succeeded(statement.kind, changedSession: false)
+        machine.state.local.statusReported(inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, hasTransactionID: false)
+        local = machine.state.local.pins.isEmpty ? nil : connection
+        return .succeeded()
+    }
+
+    /// Performs the actions of the forwarding machine until it has an outcome or nothing more to do.
+    private mutating func forward(_ actions: [ForwardingMachine.Action]) -> ExecutionOutcome? {
+        var pending = actions
+        while !pending.isEmpty {
+            switch pending.removeFirst() {
+            case .finish(let outcome): return outcome
+            case .disconnect: remote = nil
+            case .sendInterrupt: break
+            case .connect where fault == .unreachable || !node.knowsMaster: pending += machine.state.master.connectionLost(reason: "test")
+            case .connect:
+                remote = Connection()
+                pending += machine.state.master.connected()
+            case .send(.greeting): pending += machine.state.master.greeted() ?? []
+            case .send(let step): pending += answer(step)
+            }
+        }
+        return nil
+    }
+
+    private mutating func answer(_ step: ForwardingStep) -> [ForwardingMachine.Action] {
+        var failure: Fault?
+        if case .statement(let statement) = step {
+            failure = fault.take()
+            let runs = failure == nil || failure == .lostAfterRunning || failure == .lostAfterReplying
+            if runs { remote = run(statement.kind, on: remote ?? Connection(), at: .master) }
+        } else if fault == .lostBeforeSending {
+            failure = fault.take()
+        }
+        if failure == nil || failure == .lostAfterReplying { _ = machine.state.master.received(.result(ResultEnd())) }
+        guard failure == nil else { return machine.state.master.connectionLost(reason: "test") }
+        return machine.state.master.settled(pins: remote?.pins ?? [], mode: .standard) ?? []
+    }
+}
+
+extension SessionMachine.Reply {
+    var error: ReplyError? { if case .error(let error) = self { error } else { nil } }
+}
