@@ -284,7 +284,7 @@ let testTargets: [Target] = [
     tests("Tests/TLSTests", ["EventLoop", "TLS"]),
     tests("Tests/TableChecksumsTests", ["ClusterModel", "TableChecksums"]),
     tests("Tests/TelemetryTests", ["ClusterModel", "Consensus", "Telemetry"]),
-    tests("Tests/TextProtocolTests", ["ClusterModel", "TextProtocol"]),
+    tests("Tests/TextProtocolTests", ["AdminAPI", "ClusterModel", "TextProtocol"]),
 ]
 
 let package = Package(

@@ -18,8 +18,8 @@ struct ConsoleCommand: ParsableCommand {
         help: ArgumentHelp(
             "The node's address or data directory (default: 127.0.0.1:7001). A directory needs no login for the node's user or root.",
             valueName: "host:port or directory"),
-        transform: readPlace)
-    var place: NodePlace?
+        transform: parseEndpoint)
+    var place: NodeEndpoint?
 
     @Option(
         name: .customShort("e"), parsing: .unconditionalSingleValue, help: ArgumentHelp("Run this SQL and exit. Can be repeated.", valueName: "sql"))
@@ -60,8 +60,8 @@ struct ConsoleCommand: ParsableCommand {
     }
 }
 
-func readPlace(_ text: String) throws -> NodePlace {
-    guard let place = NodePlace(text) else {
+func parseEndpoint(_ text: String) throws -> NodeEndpoint {
+    guard let place = NodeEndpoint(text) else {
         throw ValidationError("must be host:port or the path of the node's data directory (containing a slash), is \"\(text)\".")
     }
     return place

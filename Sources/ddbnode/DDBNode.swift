@@ -74,7 +74,7 @@ struct DDBNode: ParsableCommand {
 }
 
 /// Starts the console of a node that runs in a terminal. It needs its own thread, because it blocks on input.
-private func openConsole(_ place: NodePlace) {
+private func openConsole(_ place: NodeEndpoint) {
     let options = ConsoleOptions(place: place, insideNode: true)
     guard let error = SystemThread.run({ _ = runConsole(options) }) else { return }
     LogWriter.standardError.write("ddbnode: cannot start the console: \(String(cString: strerror(error)))\n")

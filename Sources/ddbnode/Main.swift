@@ -18,12 +18,12 @@ enum Main {
 
     /// Exits after printing help or the version to standard output, or a usage error to standard error.
     private static func end(with error: any Error) -> Never {
-        let words = DDBNode.fullMessage(for: error)
+        let explanation = DDBNode.fullMessage(for: error)
         if DDBNode.exitCode(for: error).isSuccess {
-            print(words)
+            print(explanation)
             exit(ExitStatus.success.code)
         }
-        printError(words)
+        printError(explanation)
         exit(ExitStatus.misuse.code)
     }
 }

@@ -20,8 +20,8 @@ struct VerifyCommand: ParsableCommand {
 
     @Argument(
         help: ArgumentHelp("The node's address, or its data directory, which needs no login.", valueName: "host:port or directory"),
-        transform: readPlace)
-    var place: NodePlace
+        transform: parseEndpoint)
+    var place: NodeEndpoint
 
     @Argument(help: ArgumentHelp("The database or table to compare (default: everything).", valueName: "database[.table]"), transform: readScope)
     var scope: VerifyScope?

@@ -39,7 +39,7 @@ import Testing
         #expect(summary.formatDescription?.serverVersion.hasPrefix("10.11.") == true)
         let before = groups[0].gtid.sequence - 1
         let state = [GTID(domain: 3, server: 9, sequence: 1), GTID(domain: 0, server: 1, sequence: before)]
-        #expect(summary.stateAtHead == (before == 0 ? [] : state))
+        #expect(summary.initialGTIDState == (before == 0 ? [] : state))
     }
 
     @Test(arguments: Golden.binlogs, [1, 2, 3])

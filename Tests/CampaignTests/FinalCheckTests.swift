@@ -39,8 +39,8 @@ import Testing
 
     @Test func `an acknowledged write that one node lacks is lost`() {
         #expect(told { $0.registers[1] = nil } == ["lost 1"])
-        let words = broken([node(1), node(2) { $0.registers[1] = nil }]).map(\.words)
-        #expect(words == ["node 2 lacks insert 1, acknowledged, asked of node 1, begun at 0 ms, ended at 1 ms: reply"])
+        let explanation = broken([node(1), node(2) { $0.registers[1] = nil }]).map(\.explanation)
+        #expect(explanation == ["node 2 lacks insert 1, acknowledged, asked of node 1, begun at 0 ms, ended at 1 ms: reply"])
     }
 
     @Test func `an acknowledged transfer that is gone with its money is lost`() {

@@ -30,8 +30,8 @@ extension WholeClusters {
                 try fill(cluster)
                 let old = cluster.master
                 for slave in cluster.slaves { slave.kill() }
-                let words = try old.connect().refused("NO-QUORUM", "INSERT INTO d.t VALUES (1)")
-                let gtid = try #require(words.split(separator: " ").first { $0.hasPrefix("0-1-") })
+                let explanation = try old.connect().refused("NO-QUORUM", "INSERT INTO d.t VALUES (1)")
+                let gtid = try #require(explanation.split(separator: " ").first { $0.hasPrefix("0-1-") })
                 old.kill()
                 for slave in cluster.slaves { try slave.launch() }
                 for slave in cluster.slaves { try slave.waitUntilServing() }

@@ -171,7 +171,7 @@ extension WholeClusters {
                 try slave.root("KILL \(slave.process(running: "SLEEP(60)"))")
                 _ = try locked.value()
                 let told = try asking.reply()
-                #expect(told.error == nil && told.word("outcome") == "none", "\(told.words)")
+                #expect(told.error == nil && told.word("outcome") == "none", "\(told.explanation)")
             }
         }
 

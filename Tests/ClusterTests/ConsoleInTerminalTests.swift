@@ -78,7 +78,7 @@ extension WholeClusters {
             node.type("ld' AS hello;", "Enter")
             try waitUntil("it is run") { node.screen.contains { $0.contains("| wörld |") } }
             node.type("C-d")
-            try node.waitForLastLine("The console is closed, and the node runs on.")
+            try node.waitForLastLine("The console is closed, but the node is still running.")
             #expect(try Client(port: port).ok(".ping").word("role") == "master")
             node.type("Enter")
             try node.waitForLastLine("master>")

@@ -79,7 +79,7 @@ extension WholeClusters {
                 }
                 try cluster.requireSameEverywhere()
                 #expect(try damaged.connect().value("SELECT COUNT(*) FROM d.t") == "100")
-                try waitUntil("it is whole again") { damaged.logText.contains("this node has again all that it once acknowledged") }
+                try waitUntil("it is whole again") { damaged.logText.contains("this node has recovered everything it acknowledged") }
                 #expect(try damaged.status("journal.damage") == "none")
                 try waitUntil("all is well") { try damaged.status("health").hasPrefix("All is well") }
                 // And as good as any: it can lead.
@@ -97,7 +97,7 @@ extension WholeClusters {
                 try Loss.bitFlipped.happens(to: damaged)
                 for node in [damaged, behind] { try node.launch() }
                 try waitUntil("it says so") { damaged.logText.contains("this node's log ends before what it once acknowledged") }
-                #expect(try damaged.status("health").contains(".promote force on the node that has most"))
+                #expect(try damaged.status("health").contains(".promote force on the most up-to-date node"))
                 try waitUntil("the other one's database runs") { try behind.status("database") == "up" }
                 try behind.waitUntilServing()
                 let refused = try damaged.connect().run(".promote").error

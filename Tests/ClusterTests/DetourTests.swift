@@ -69,7 +69,7 @@ extension WholeClusters {
                 let before = try cluster.nodes.map(fingerprint)
                 for sql in Self.hidden {
                     let now = try client.run("EXECUTE IMMEDIATE \(halves(sql))")
-                    #expect(now.error != nil, "\(sql): \(now.words)")
+                    #expect(now.error != nil, "\(sql): \(now.explanation)")
                     try client.ok("SET @text = \(halves(sql))")
                     let prepared = try client.run("PREPARE p FROM @text")
                     if prepared.error == nil { #expect(try client.run("EXECUTE p").error != nil, "prepared: \(sql)") }

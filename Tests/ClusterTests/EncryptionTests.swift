@@ -91,7 +91,7 @@ extension WholeClusters {
 
                 let broken = #"{"clients": "require", "certificate": "\#(cluster.root)/localhost.pem", "key": "\#(cluster.root)/ca.key"}"#
                 try master.reload(["tls": broken])
-                try waitUntil("it says what is wrong") { master.logText.contains("the key does not go with the certificate") }
+                try waitUntil("it says what is wrong") { master.logText.contains("the key does not match the certificate") }
                 #expect(console("\(address) --tls-authorities \(cluster.root)/ca.pem").code == 0, "all stays as it was")
             }
         }
@@ -100,8 +100,8 @@ extension WholeClusters {
             let port = Ports.next()
             try Cluster.run(slaves: 0, ["mysql": #"{"listen": "127.0.0.1:\#(port)"}"#, "tls": #"{"groups": "X25519:P-256"}"#]) { cluster in
                 for place in ["\(cluster.master.port)", "\(port) -starttls mysql"] {
-                    func dial(_ options: String, saying words: String = "") -> String {
-                        Processes.shell("printf '\(words)' | timeout 20 openssl s_client -connect 127.0.0.1:\(place) \(options)").output
+                    func dial(_ options: String, saying explanation: String = "") -> String {
+                        Processes.shell("printf '\(explanation)' | timeout 20 openssl s_client -connect 127.0.0.1:\(place) \(options)").output
                     }
                     #expect(dial("").contains("New, TLSv1.3"))
                     #expect(dial("-groups P-384").contains("alert handshake failure"))

@@ -6,8 +6,8 @@ extension WholeClusters {
     @Suite struct ConsolesByFolder {
         /// What the program prints for these statements.
         private func console(_ node: NodeProcess, _ statements: String...) -> Processes.Ended {
-            let words = statements.map { "-e " + Processes.quoted($0) }.joined(separator: " ")
-            return Processes.shell("\(Processes.quoted(NodeProcess.binary)) console \(Processes.quoted(node.data)) \(words)")
+            let explanation = statements.map { "-e " + Processes.quoted($0) }.joined(separator: " ")
+            return Processes.shell("\(Processes.quoted(NodeProcess.binary)) console \(Processes.quoted(node.data)) \(explanation)")
         }
 
         @Test func `a node without its majority, whose database is down and knows no account, is operated by its data folder`() throws {

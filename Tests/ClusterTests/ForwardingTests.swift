@@ -73,7 +73,7 @@ extension WholeClusters {
                     // While the master starts it can't say yes or no.
                     let told = try waitFor("the master has decided") { () -> String? in
                         let reply = try client.run("INSERT INTO d.t (v) VALUES ('x')")
-                        return reply.error?.code == "DATABASE-DOWN" ? nil : reply.words
+                        return reply.error?.code == "DATABASE-DOWN" ? nil : reply.explanation
                     }
                     #expect(told.hasPrefix("AUTH 28000 the master does not let this account in"), "\(told)")
                 }

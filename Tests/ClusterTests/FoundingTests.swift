@@ -108,7 +108,7 @@ extension WholeClusters {
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)", "CREATE DATABASE other"] { try client.ok(sql) }
                 try slave.launch()
                 try slave.waitUntilServing()
-                try waitUntil("it says why") { try slave.status("link").contains("another data folder answers there as node 1") }
+                try waitUntil("it says why") { try slave.status("link").contains("another data directory claims to be node 1") }
                 #expect(try slave.status("link").hasPrefix("refused"))
                 let words = try slave.connect().refused("MASTER-UNREACHABLE", "INSERT INTO d.t VALUES (1)")
                 #expect(words.contains("the master of another cluster"), "\(words)")

@@ -30,8 +30,8 @@ extension WholeClusters {
             try cluster.requireSameEverywhere()
             #expect(try slave.connect().value("SELECT GROUP_CONCAT(v ORDER BY v) FROM d.t") == "1,2,3,4,5,6")
             let parts = lost.split(separator: "-").compactMap { UInt64($0) }
-            let words = "transaction 0-1-\(parts[2] + 1) comes after 0-1-\(parts[2] - 1): what is between them is missing"
-            #expect(slave.logText.contains(words), "\(lost)")
+            let explanation = "transaction 0-1-\(parts[2] + 1) comes after 0-1-\(parts[2] - 1): what is between them is missing"
+            #expect(slave.logText.contains(explanation), "\(lost)")
         }
 
         @Test func `a commit that waits for good behind a gap is named, and gone after the documented way out`() throws {
@@ -48,7 +48,7 @@ extension WholeClusters {
                     Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e 'SET gtid_seq_no=5000; INSERT INTO d.t VALUES (2)'").code
                 }
                 try waitUntil("it is named") { try old.status("health").contains("transaction 0-1-5000 comes after 0-1-3") }
-                #expect(try old.status("health").hasPrefix("Writes wait for good on this master"))
+                #expect(try old.status("health").hasPrefix("Writes are blocked permanently on this master"))
                 old.kill()
                 #expect(try waits.value() != 0)
                 try new.connect().ok(".promote")

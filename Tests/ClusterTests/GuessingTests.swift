@@ -9,14 +9,14 @@ extension WholeClusters {
                 let denied = { try Int(node.root("SHOW GLOBAL STATUS LIKE 'Access_denied_errors'").filter(\.isNumber)) ?? 0 }
                 let before = try denied()
                 let began = ContinuousClock.now
-                let guessers = try (0..<100).map { number in
+                let suspects = try (0..<100).map { number in
                     let client = try node.connect()
                     try client.send((0..<50).map { ".auth u wrong\(number)-\($0)\n" }.joined())
                     return client
                 }
                 // From another machine: at once.
                 try Client(port: node.port, from: 2).ok(".auth u p")
-                #expect(try denied() - before < guessers.count, "it did not wait for a turn of each guesser")
+                #expect(try denied() - before < suspects.count, "it did not wait for a turn of each guesser")
                 // From the same one: in its turn.
                 try node.login("u").ok("SELECT 1")
                 let seconds = Double((ContinuousClock.now - began).components.seconds) + 1
@@ -25,10 +25,10 @@ extension WholeClusters {
                 let told = try node.status(of: "u", "guessing")
                 #expect(told.contains("wrong passwords from 127.0.0.1"), "\(told)")
                 #expect(node.logText.contains("somebody guesses passwords"))
-                for client in guessers { client.close() }
+                for client in suspects { client.close() }
                 let atClose = try denied()
                 _ = try node.login("u")
-                #expect(try denied() - atClose < guessers.count, "the guesses of closed connections are dropped")
+                #expect(try denied() - atClose < suspects.count, "the guesses of closed connections are dropped")
             }
         }
 

@@ -98,7 +98,7 @@ extension WholeClusters {
                 let rows = "LOAD DATA INFILE '\(cluster.master.files)/rows.txt' INTO TABLE d.t (@x) SET v = @x"
                 for item in Self.kept + [Case(rows)] {
                     let replies = try item.statements.map { try client.run($0) }
-                    #expect(replies.allSatisfy { $0.error == nil }, "\(item): \(replies.map(\.words))")
+                    #expect(replies.allSatisfy { $0.error == nil }, "\(item): \(replies.map(\.explanation))")
                     #expect(try inUse() == "pool.in_use|1", "\(item)")
                     for end in item.end { try client.ok(end) }
                     if !item.end.isEmpty { #expect(try inUse() == none, "\(item), ended by \(item.end)") }

@@ -30,9 +30,9 @@ extension WholeClusters {
                 #expect(try driver.run("SHOW ERRORS").first?.hasPrefix("Error|1227|NODE-OWNED: ") == true)
                 // What is no SQL the server says best itself.
                 for sql in ["SELEKT", "SELECT 1; SELECT 2", "RESET MASTER; SELEKT"] {
-                    let words = try driver.refused(1064, sql)
-                    #expect(words.hasPrefix("You have an error in your SQL syntax"), "\(words)")
-                    #expect(try driver.run("SHOW ERRORS") == ["Error|1064|\(words)"])
+                    let explanation = try driver.refused(1064, sql)
+                    #expect(explanation.hasPrefix("You have an error in your SQL syntax"), "\(explanation)")
+                    #expect(try driver.run("SHOW ERRORS") == ["Error|1064|\(explanation)"])
                 }
                 try driver.run("SELECT COUNT(*) FROM information_schema.SCHEMATA")
                 #expect(try driver.run("SHOW WARNINGS") == [])

@@ -186,7 +186,7 @@ extension WholeClusters {
                 let replies = try clients.map { try $0.reply() }
                 #expect(replies.filter { $0.error == nil }.count == 8)
                 for reply in replies where reply.error != nil {
-                    #expect(reply.words.hasPrefix("POOL-EXHAUSTED 08004 this account has 8 of"), "\(reply.words)")
+                    #expect(reply.explanation.hasPrefix("POOL-EXHAUSTED 08004 this account has 8 of"), "\(reply.explanation)")
                 }
             }
         }

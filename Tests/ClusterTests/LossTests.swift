@@ -140,7 +140,7 @@ extension WholeClusters {
                     }
                     if isStopped { master.signal(SIGCONT) } else { try client.ask("SELECT CONNECTION_ID()") }
                     let reply = try client.reply()
-                    #expect(reply.error == nil && reply.rows != [[id]], "\(reply.words)")
+                    #expect(reply.error == nil && reply.rows != [[id]], "\(reply.explanation)")
                 }
             }
         }

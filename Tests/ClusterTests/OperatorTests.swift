@@ -71,7 +71,7 @@ extension WholeClusters {
                         let client = try node.login(user, password)
                         for command in Self.changing {
                             let reply = try client.run(command)
-                            #expect(reply.error?.code == "ADMIN-REFUSED", "\(user) at \(node.name): \(command): \(reply.words)")
+                            #expect(reply.error?.code == "ADMIN-REFUSED", "\(user) at \(node.name): \(command): \(reply.explanation)")
                         }
                     }
                     for user in ["exact", "mighty", "byrole"] { try requirePassed(try node.login(user), node === cluster.master, user) }
@@ -89,7 +89,7 @@ extension WholeClusters {
             for (command, onMaster, onSlave) in Self.passed {
                 guard case let code = isMaster ? onMaster : onSlave, !code.isEmpty else { continue }
                 let reply = try client.run(command)
-                #expect(reply.error?.code == code, "\(user): \(command): \(reply.words)")
+                #expect(reply.error?.code == code, "\(user): \(command): \(reply.explanation)")
             }
         }
 

@@ -82,7 +82,7 @@ extension WholeClusters {
                 try other.ask("UPDATE d.t SET id = 11 WHERE v = 1")
                 try waitUntil("it waits") { try cluster.master.root("SELECT COUNT(*) FROM information_schema.innodb_lock_waits") != "0" }
                 let lost = try client.run("UPDATE d.t SET id = 21 WHERE v = 2")
-                try #require(lost.error?.code == "1213", "\(lost.words)")
+                try #require(lost.error?.code == "1213", "\(lost.explanation)")
                 #expect(try other.reply().error == nil)
                 try other.ok("COMMIT")
                 try client.refused("ID-GONE", "UPDATE d.t SET id = 13 WHERE v = 1")

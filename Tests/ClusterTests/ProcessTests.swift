@@ -17,7 +17,7 @@ extension WholeClusters {
                     try stranger.launch()
                     try waitUntil("\(name) is refused") { (try? stranger.status("link"))?.hasPrefix("refused") ?? false }
                     #expect(try stranger.status("link").contains(words), "\(name)")
-                    #expect(try stranger.status("health").contains("not let in by its master"), "\(name)")
+                    #expect(try stranger.status("health").contains("was refused by its master"), "\(name)")
                     try stranger.connect().refused("NOT-READY", "SELECT 1")
                     #expect(try stranger.root("SHOW DATABASES LIKE 'd'").isEmpty, "nothing was sent to \(name)")
                     try stranger.stop()
@@ -40,7 +40,8 @@ extension WholeClusters {
                 proxy.changeNext()
                 try client.ok("INSERT INTO d.marked VALUES ('another')")
                 try waitUntil("the slave notices it") {
-                    slave.logText.contains("encryption was broken into") || cluster.master.logText.contains("encryption was broken into")
+                    slave.logText.contains("cannot decrypt the received TLS data")
+                        || cluster.master.logText.contains("cannot decrypt the received TLS data")
                 }
                 try cluster.waitForSlaves()
                 try cluster.requireSameEverywhere()

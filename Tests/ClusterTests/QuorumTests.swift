@@ -175,7 +175,7 @@ extension WholeClusters {
                 try cluster.waitForSlaves()
                 try client.ok("INSERT INTO d.t VALUES (1), (2)")
                 #expect(try client.value("SELECT ROW_COUNT()") == "2")
-                #expect(try client.run("SELECT SLEEP(20)").words.hasPrefix("1969"))
+                #expect(try client.run("SELECT SLEEP(20)").explanation.hasPrefix("1969"))
                 try commitBeyondLimit(client, cluster)
                 try requireRows("3", cluster)
             }
@@ -211,7 +211,7 @@ extension WholeClusters {
                 let client = try cluster.master.connect()
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (v INT PRIMARY KEY)", "SET max_statement_time=0.3"] { try client.ok(sql) }
                 try cluster.waitForSlaves()
-                #expect(try client.run("SELECT SLEEP(20)").words.hasPrefix("1969"))
+                #expect(try client.run("SELECT SLEEP(20)").explanation.hasPrefix("1969"))
                 #expect(try client.value("SELECT @@max_statement_time") == "0.300000")
                 #expect(try client.run("SET STATEMENT max_statement_time=0.1 FOR SELECT SLEEP(20)").error?.code == "1969")
                 try commitBeyondLimit(client, cluster)

@@ -169,11 +169,11 @@ extension WholeClusters {
                 try slave.root("SET sql_log_bin=0; UPDATE d.t SET v = 99 WHERE id = 1")
                 #expect(try slave.connect().ok(".rebuild").word("rebuild") == "begun")
                 let words = try slave.connect().refused("NOT-READY", ".rebuild")
-                #expect(words.contains("takes a snapshot already"), "\(words)")
+                #expect(words.contains("is already taking a snapshot"), "\(words)")
                 try waitUntil("the copy is in use") { slave.logText.contains("the snapshot is in use") }
                 try client.ok("INSERT INTO d.t VALUES (5, 5)")
                 try cluster.requireSameEverywhere()
-                #expect(slave.logText.contains("an operator insists"))
+                #expect(slave.logText.contains("requested by an operator"))
             }
         }
 

@@ -99,7 +99,7 @@ extension WholeClusters {
                             let name = "\(node.name): \(change.kind)\(isBehind ? ", behind the gate" : "")"
                             let fresh = try node.connect()
                             let login = try fresh.run(".auth u p")
-                            #expect((login.error?.code == "AUTH") == change.endsLogins, "\(name): \(login.words)")
+                            #expect((login.error?.code == "AUTH") == change.endsLogins, "\(name): \(login.explanation)")
                             if !change.endsLogins { #expect(try fresh.run(Self.read).error != nil, "\(name): a fresh login reads") }
                             for session in sessions {
                                 try waitUntil("\(name): sessions from before do not read", within: 10) { try session.run(Self.read).error != nil }

@@ -161,7 +161,7 @@ extension WholeClusters {
                         if number % 7 == 0 {
                             #expect(reply.fields["pong"] == "")
                         } else if number % 50 == 1 {
-                            #expect(reply.fields["affected"] == "1", "\(node.name) \(reply.words)")
+                            #expect(reply.fields["affected"] == "1", "\(node.name) \(reply.explanation)")
                         } else {
                             #expect(reply.rows == [["\(number)"]], "\(node.name)")
                         }

@@ -267,7 +267,8 @@ extension WholeClusters {
                     try client.send(text)
                     for (number, wanted) in wanted.enumerated() {
                         let reply = try client.reply()
-                        #expect(reply.error?.code ?? reply.rows.first?.first ?? nil == wanted, "\(node.name), request \(number): \(reply.words)")
+                        #expect(
+                            reply.error?.code ?? reply.rows.first?.first ?? nil == wanted, "\(node.name), request \(number): \(reply.explanation)")
                     }
                     #expect(try client.value("SELECT 'end'") == "end")
                 }

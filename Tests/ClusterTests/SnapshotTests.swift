@@ -138,7 +138,7 @@ extension WholeClusters {
                 kill(pid, SIGCONT)
                 try waitUntil("it has the copy", within: 60) { slave.logText.contains("the snapshot is in use") }
                 try cluster.requireFollowing()
-                #expect(slave.logText.contains("the journal begins again"))
+                #expect(slave.logText.contains("the journal is being reset"))
             }
         }
 
@@ -170,7 +170,7 @@ extension WholeClusters {
                 try Processes.hold(unpacker)
                 kill(pid, SIGCONT)
                 try waitUntil("the master ends the copy") { Processes.isGone(pid) }
-                #expect(cluster.master.logText.contains("took nothing of it"))
+                #expect(cluster.master.logText.contains("the joiner read nothing"))
                 // Whatever the copy held is free again.
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (100000, 'meanwhile')")
                 try cluster.requireFollowing()
@@ -210,7 +210,7 @@ extension WholeClusters {
                 try #require(wrong.code == 0, "\(wrong.output)")
                 try slave.launch()
                 try cluster.requireFollowing()
-                #expect(slave.logText.contains("it holds 0-1-3 and was said to be at 0-1-2"))
+                #expect(slave.logText.contains("it holds 0-1-3 but the donor reported 0-1-2"))
             }
         }
 

@@ -54,7 +54,7 @@ extension WholeClusters {
                 try late.launch()
                 try cluster.requireFollowing()
                 #expect(late.logText.contains("the snapshot is in use"))
-                #expect(!donor.logText.contains("does not apply"))
+                #expect(!donor.logText.contains("replica threads stopped"))
             }
         }
 

@@ -96,7 +96,7 @@ extension WholeClusters {
                 #expect(
                     Set(found) == [
                         "d.t@\(one) differs: 1 row changed: (1000, 'ä3000'); 3 rows missing: (7, 'ä21'), (7, 'ä22'), (7, 'ä23'); 1 row extra: (-1, 'x') (by a, b)",
-                        "d.keyless@\(one) differs: 99 rows here, 100 on the master; no key tells which",
+                        "d.keyless@\(one) differs: 99 rows here, 100 on the master; no usable key to identify them",
                         "d.kinds@\(two) differs: 1 row changed: (0x\(key)) (by id)", "d.extra@\(two) differs: it is here, and not on the master",
                         "d.plain@\(two) differs: column more int is extra here", "d.v@\(two) differs: it is missing here",
                     ], "\(found)")

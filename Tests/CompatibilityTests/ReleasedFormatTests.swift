@@ -73,13 +73,13 @@ import Testing
         var ack = Array(try #require(try bytes("frames.txt")["ack"]).dropLast(8))
         ack[0] -= 8
         let refusal = #expect(throws: LinkRefusal.self) { try decode(ack) }
-        #expect(refusal?.words.contains("older than 0543cd3") == true)
+        #expect(refusal?.explanation.contains("older than 0543cd3") == true)
     }
 
     @Test(arguments: [false, true]) func `a master sends profiles only to a slave that states version 2`(isNew: Bool) throws {
         let identity = LinkIdentity(cluster: "ddb", uuid: "a", prove: nil, equal: ==)
         let (random, one) = ([UInt8](repeating: 7, count: 32), try #require(NodeID(rawValue: 1)))
-        var link = MasterLink(identity, master: one, epoch: .first, nonce: random, timeoutMs: 1000, nowMs: 0)
+        var link = SenderMachine(identity, master: one, epoch: .first, nonce: random, timeoutMs: 1000, nowMs: 0)
         let hello = Frame.Hello(cluster: "ddb", uuid: "b", id: 0, address: "h:1", nonce: isNew ? Frame.Hello.nonce(random) : random, proof: [])
         #expect(link.received(.hello(hello), nowMs: 0) == (isNew ? [.send(.profile(NodeProfile()))] : [.admit(hello)]))
         if isNew { #expect(link.received(.profile(NodeProfile()), nowMs: 0) == [.admit(hello)]) }

@@ -7,7 +7,7 @@ private let timeoutMs = 1000
 /// A node of a cluster of three whose log ends at 1/10, and what is done to it.
 private struct Voter {
     var election: Election
-    var standing = Standing(logEnd: LogEnd(epoch: epoch(1), sequence: 10), configuration: configuration([1, 2, 3]), isElectable: true)
+    var standing = VoterState(logEnd: LogEnd(epoch: epoch(1), sequence: 10), configuration: configuration([1, 2, 3]), isElectable: true)
 
     init(_ number: UInt32 = 1, hard: HardState = .initial) {
         election = Election(own: node(number), hardState: hard, electionTimeoutMs: timeoutMs, seed: UInt64(number), nowMs: 0)
@@ -71,21 +71,21 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `the epoch of the last entry weighs more than its place`() {
         var voter = Voter()
-        voter.standing = Standing(logEnd: LogEnd(epoch: epoch(3), sequence: 5), configuration: voter.standing.configuration, isElectable: true)
+        voter.standing = VoterState(logEnd: LogEnd(epoch: epoch(3), sequence: 5), configuration: voter.standing.configuration, isElectable: true)
         #expect(voter.asked(in: 4, logEnd: (2, 900)).last == reply(4, 4, false))
         #expect(voter.asked(in: 4, logEnd: (3, 5)).last == reply(4, 4, true))
     }
 
     @Test func `a log that lost its end votes as the whole one would have, and is not elected`() {
         var voter = Voter()
-        voter.standing = Standing(
+        voter.standing = VoterState(
             logEnd: LogEnd(epoch: epoch(1), sequence: 4), acknowledged: LogEnd(epoch: epoch(1), sequence: 10),
             configuration: voter.standing.configuration, isElectable: true)
         #expect(voter.asked(.preVote, logEnd: (1, 9)) == [reply(2, 1, false, isPreVote: true)])
         #expect(voter.asked(logEnd: (1, 9)).last == reply(2, 2, false))
         #expect(voter.asked(by: 3, logEnd: (1, 10)).last == reply(2, 2, true, to: 3))
         #expect(voter.tick(9000) == [])
-        voter.standing = Standing(
+        voter.standing = VoterState(
             logEnd: LogEnd(epoch: epoch(1), sequence: 10), acknowledged: .unknown, configuration: voter.standing.configuration, isElectable: true)
         #expect(voter.asked(by: 3, in: 3, logEnd: (2, 99)).last == reply(3, 3, false, to: 3), "nobody knows what it acknowledged")
         #expect(voter.tick(19000) == [])
@@ -93,7 +93,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `an older configuration gets no vote and moves no epoch`() {
         var voter = Voter()
-        voter.standing = Standing(logEnd: voter.standing.logEnd, configuration: configuration([1, 2, 3], 1, 2), isElectable: true)
+        voter.standing = VoterState(logEnd: voter.standing.logEnd, configuration: configuration([1, 2, 3], 1, 2), isElectable: true)
         #expect(
             voter.asked() == [reply(2, 1, false), .send(.configuration(voter.standing.configuration), to: node(2))], "and it is told the later one")
         #expect(voter.asked(version: 2).last == reply(2, 2, true))
@@ -107,7 +107,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that knows no configuration neither votes nor stands`() {
         var voter = Voter()
-        voter.standing = Standing(logEnd: .start, configuration: .unknown, isElectable: true)
+        voter.standing = VoterState(logEnd: .start, configuration: .unknown, isElectable: true)
         #expect(voter.asked() == [reply(2, 1, false)])
         #expect(voter.tick(5000) == [])
     }
@@ -133,7 +133,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a witness votes for members of its in-sync set, whatever their logs`() {
         var voter = Voter()
-        voter.standing = Standing(logEnd: .start, configuration: voter.standing.configuration, isElectable: false, trusted: [node(2)])
+        voter.standing = VoterState(logEnd: .start, configuration: voter.standing.configuration, isElectable: false, trusted: [node(2)])
         #expect(voter.asked(.preVote, by: 3, logEnd: (1, 99)) == [reply(2, 1, false, isPreVote: true, to: 3)])
         #expect(voter.asked(by: 3, logEnd: (1, 99)).last == reply(2, 2, false, to: 3))
         #expect(voter.asked(by: 2, logEnd: (1, 5)).last == reply(2, 2, true))
@@ -141,7 +141,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that can't serve votes nevertheless`() {
         var voter = Voter()
-        voter.standing = Standing(logEnd: voter.standing.logEnd, configuration: voter.standing.configuration, isElectable: false)
+        voter.standing = VoterState(logEnd: voter.standing.logEnd, configuration: voter.standing.configuration, isElectable: false)
         #expect(voter.asked().last == reply(2, 2, true))
         #expect(voter.tick(9000) == [])
     }
@@ -162,7 +162,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `a node that can't apply stands when all others had their turn, and then like any other`() {
         var one = Voter()
-        one.standing = Standing(logEnd: one.standing.logEnd, configuration: one.standing.configuration, isElectable: true, standsLast: true)
+        one.standing = VoterState(logEnd: one.standing.logEnd, configuration: one.standing.configuration, isElectable: true, campaignsLast: true)
         _ = one.election.heardLeader(node(3), epoch: epoch(1), nowMs: 100)
         #expect(one.tick(one.election.dueMs) == [.follow(leader: nil, epoch(1))])
         #expect(one.election.dueMs >= 100 + 2 * timeoutMs)
@@ -195,14 +195,14 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         _ = one.answered(by: 2, granted(2, isPreVote: true, own: 1))
-        one.standing = Standing(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4], 1, 2), isElectable: true)
+        one.standing = VoterState(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4], 1, 2), isElectable: true)
         #expect(one.answered(by: 2, granted(2)) == [])
         #expect(!one.election.isLeader)
     }
 
     @Test func `a single voter elects itself at once`() {
         var one = Voter()
-        one.standing = Standing(logEnd: .start, configuration: configuration([1]), isElectable: true)
+        one.standing = VoterState(logEnd: .start, configuration: configuration([1]), isElectable: true)
         #expect(one.tick(0) == [.persist(HardState(epoch: epoch(2), votedFor: node(1))), .lead(epoch(2))])
         #expect(one.tick(90_000) == [], "and asks nobody whether it still leads")
     }
@@ -211,7 +211,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         for kind in [Member.Kind.learner, .witness] {
             var one = Voter()
             let members = [member(1, kind), member(2), member(3)]
-            one.standing = Standing(
+            one.standing = VoterState(
                 logEnd: .start, configuration: Configuration(stamp: configuration([1]).stamp, members: members), isElectable: true)
             #expect(one.tick(2000) == [])
         }
@@ -301,7 +301,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         #expect(one.tick(5000) == [], "the first look at three voters")
         #expect(one.tick(6000) == [])
         one.election.heard(from: node(2), sentMs: 5900)
-        one.standing = Standing(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4]), isElectable: true)
+        one.standing = VoterState(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4]), isElectable: true)
         #expect(one.tick(6901) == [], "now two must answer")
         #expect(one.tick(7901) == [])
         #expect(one.tick(7902) == [.stopLeading(epoch(1), .quorumLost)])

@@ -98,7 +98,7 @@ private func history(_ entries: [(UInt64, UInt32, UInt64)], isComplete: Bool = t
     }
 
     @Test func `a log that lost its end is whole with all that its leader had, and an entry of that one's epoch`() {
-        var tail = LostTail()
+        var tail = LostTailRecovery()
         #expect(tail.isSettled(leaderEnd: at(3, 2, 9), epoch: epoch(3), durable: at(1, 1, 8)) == false)
         #expect(tail.isSettled(leaderEnd: at(3, 2, 99), epoch: epoch(3), durable: at(3, 2, 9)) == true, "what came later is nothing that it lost")
         tail.linkEnded()

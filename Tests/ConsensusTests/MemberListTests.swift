@@ -14,9 +14,9 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
     private static let own = NodeIdentity(id: node(1), uuid: "u1", isWitness: false)
     private static let gone = MemberList.Removed(uuid: "u3", id: node(3), address: "n3:5000")
 
-    static let faulty: [(MemberList, ListFault)] = [
-        (list([named(1, "u1"), named(1, "u2")]), .twoOfOneID(node(1))),
-        (list([named(1, "u1"), named(2, "u1")]), .twoOfOneUUID(node(1), node(2))),
+    static let faulty: [(MemberList, MemberListError)] = [
+        (list([named(1, "u1"), named(1, "u2")]), .duplicateID(node(1))),
+        (list([named(1, "u1"), named(2, "u1")]), .duplicateUUID(node(1), node(2))),
         (list([named(1, "u1"), named(255, "u2")]), .noID("u2")),
         (list([named(1, "u1", .learner), named(2, "u2", .witness)]), .noVoter),
         (list([named(1, "u1"), named(2, "u2", .witness), named(3, "u3", .witness)]), .twoWitnesses(node(2), node(3))),
@@ -29,7 +29,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         (list([named(1, "u1", .witness), named(2, "u2")]), .ownOfOtherKind(node(1), listedAsWitness: true)),
     ]
 
-    @Test(arguments: faulty) func `a list that no cluster comes to by its rules is known`(list: MemberList, fault: ListFault) {
+    @Test(arguments: faulty) func `a list that no cluster comes to by its rules is known`(list: MemberList, fault: MemberListError) {
         #expect(list.fault(for: Self.own) == fault)
     }
 
@@ -47,8 +47,8 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 @Suite struct MemberChangesTests {
     private let rules = ElectionRules(isAutomatic: true, mayLoseWrites: false) { $0 >= 3 ? $0 / 2 + 1 : 1 }
 
-    private func applicant(_ uuid: String, wanted: UInt32? = nil, isWitness: Bool = false) -> Applicant {
-        Applicant(uuid: uuid, wanted: wanted.map(node), address: "host-\(uuid):7001", isWitness: isWitness)
+    private func applicant(_ uuid: String, wanted: UInt32? = nil, isWitness: Bool = false) -> JoinRequest {
+        JoinRequest(uuid: uuid, wanted: wanted.map(node), address: "host-\(uuid):7001", isWitness: isWitness)
     }
 
     /// What the master, node 1, knows: all hold all there is.
@@ -119,9 +119,9 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         changes.installed(by: node(2), changes.list.configuration.stamp)
         #expect(try changes.admit(applicant("c"), counted).0.id == node(4))
         // A master that does not have the list would give that id to the next.
-        #expect(!changes.mayTellID(to: applicant("c")) && changes.mayTellID(to: applicant("c", wanted: 4)))
+        #expect(!changes.maySendID(to: applicant("c")) && changes.maySendID(to: applicant("c", wanted: 4)))
         changes.installed(by: node(3), changes.list.configuration.stamp)
-        #expect(changes.mayTellID(to: applicant("c")))
+        #expect(changes.maySendID(to: applicant("c")))
     }
 
     @Test func `nodes that all moved are let in before enough of them have the list`() throws {
@@ -171,18 +171,19 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
     @Test func `a node leads unelected that founds its cluster, or leads one that does not elect and can't have chosen another`() {
         func leads(
-            _ members: [UInt32], isFounder: Bool = false, wrote: Bool = false, lacks: Bool = false, elect: Bool = false,
+            _ members: [UInt32], isBootstrapNode: Bool = false, wrote: Bool = false, lacks: Bool = false, elect: Bool = false,
             hardState: HardState = .initial
         ) -> Bool {
-            let start = FirstLead(
-                isFounder: isFounder, wrote: wrote, hardState: hardState, mayLackWhatItSent: lacks, othersMayElect: elect, isUnsettled: false)
+            let start = UnelectedLeadership(
+                isBootstrapNode: isBootstrapNode, wrote: wrote, hardState: hardState, mayLackWhatItSent: lacks, othersMayElect: elect,
+                isUnsettled: false)
             return start.isAllowed(node(1), members.isEmpty ? .unknown : configuration(members), rules)
         }
-        #expect(leads([], isFounder: true) && leads([1], isFounder: true))
-        #expect(!leads([]) && !leads([1, 2], isFounder: true), "it led never")
+        #expect(leads([], isBootstrapNode: true) && leads([1], isBootstrapNode: true))
+        #expect(!leads([]) && !leads([1, 2], isBootstrapNode: true), "it led never")
         #expect(leads([1, 2], wrote: true) && !leads([1, 2, 3], wrote: true))
         #expect(!leads([1, 2], wrote: true, lacks: true) && !leads([1, 2], wrote: true, elect: true))
-        #expect(!leads([2, 3], isFounder: true, wrote: true), "it was taken out")
+        #expect(!leads([2, 3], isBootstrapNode: true, wrote: true), "it was taken out")
         #expect(leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4), votedFor: node(1))))
         #expect(!leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4), votedFor: node(2))), "that epoch is the other's")
         #expect(!leads([1, 2], wrote: true, hardState: HardState(epoch: epoch(4))))

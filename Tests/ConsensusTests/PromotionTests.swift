@@ -4,20 +4,20 @@ import Testing
 
 /// Node 2 is told to be master; its log ends at 1-10.
 @Suite struct PromotionTests {
-    private func standing(_ sequence: UInt64 = 10, acknowledged: LogEnd = .start, isElectable: Bool = true) -> Standing {
-        Standing(logEnd: end(sequence), acknowledged: acknowledged, configuration: four, isElectable: isElectable)
+    private func standing(_ sequence: UInt64 = 10, acknowledged: LogEnd = .start, isElectable: Bool = true) -> VoterState {
+        VoterState(logEnd: end(sequence), acknowledged: acknowledged, configuration: four, isElectable: isElectable)
     }
 
     private let four = configuration([1, 2, 3, 4])
     private func end(_ sequence: UInt64) -> LogEnd { LogEnd(at(1, 1, sequence)) }
 
     private func answer(_ number: UInt32, _ sequence: UInt64? = 10, leads: Bool = false, follows: Bool = false, acknowledged: LogEnd? = nil)
-        -> PeerStanding
+        -> PeerStatus
     {
-        PeerStanding(id: node(number), epoch: epoch(1), leads: leads, follows: follows, logEnd: sequence.map(end), acknowledged: acknowledged)
+        PeerStatus(id: node(number), epoch: epoch(1), leads: leads, follows: follows, logEnd: sequence.map(end), acknowledged: acknowledged)
     }
 
-    private func promotion(_ answers: [PeerStanding], _ own: Standing? = nil, copies: Int = 3, isForced: Bool = false) -> Promotion {
+    private func promotion(_ answers: [PeerStatus], _ own: VoterState? = nil, copies: Int = 3, isForced: Bool = false) -> Promotion {
         four.promotion(of: node(2), own ?? standing(), epoch: epoch(1), answers, copies: copies, isForced: isForced)
     }
 

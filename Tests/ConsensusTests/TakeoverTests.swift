@@ -36,8 +36,8 @@ import Testing
     }
 
     @Test func `what a deposed master's database wrote is taken back, and one that wrote nothing follows again`() throws {
-        #expect(try takeover(.shipping).isUntouched && takeover(.applying).isUntouched)
-        #expect(try !takeover(.opening).isUntouched && !takeover(.serving).isUntouched)
+        #expect(try takeover(.shipping).isStillSlave && takeover(.applying).isStillSlave)
+        #expect(try !takeover(.opening).isStillSlave && !takeover(.serving).isStillSlave)
     }
 
     @Test func `a database that fails ends the lead`() throws {

@@ -108,9 +108,9 @@ import Testing
         let node = try CannedNode { _ in nil }
         node.stop()
         let result = run(ConsoleOptions(place: .address(node.address), statements: ["SELECT 1"]))
-        let words =
+        let explanation =
             "cannot connect to \(node.address): connection refused; is a node running there?\n"
-        #expect(result == Result(code: 1, out: "", errors: words))
+        #expect(result == Result(code: 1, out: "", errors: explanation))
     }
 
     @Test func `another server is told from a node`() throws {

@@ -11,12 +11,12 @@ struct HandshakeTests {
         let mayEnd = DispatchSemaphore(value: 0)
         var isReady = false
         let isNode = false
-        let agreement: TransportAgreement? = nil
+        let agreement: NegotiatedTLS? = nil
         let commonName: String? = nil
         let fingerprint: [UInt8]? = nil
 
         func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
-            -> OpenedBytes
+            -> DecryptedBytes
         {
             if !isReady {
                 began.signal()
@@ -25,7 +25,7 @@ struct HandshakeTests {
                 isReady = true
             }
             room.copyMemory(from: bytes)
-            return OpenedBytes(count: bytes.count, isLast: false)
+            return DecryptedBytes(count: bytes.count, isLast: false)
         }
 
         func begin(into wire: inout [UInt8]) {}
@@ -35,7 +35,7 @@ struct HandshakeTests {
 
     @Test func `the loop goes on during a handshake, and what comes or is written meanwhile keeps its order`() async throws {
         let (wire, slow) = (try await Wire.open(), Slow())
-        try await onLoop { _ in wire.channel.awaitSecurity(by: slow, [1]) }
+        try await onLoop { _ in wire.channel.acceptTLS(by: slow, [1]) }
         #expect(await offThread { slow.began.wait(timeout: .now() + 10) == .success })
         await wire.send([2])
         try await onLoop { _ in

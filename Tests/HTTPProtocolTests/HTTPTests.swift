@@ -2,7 +2,7 @@ import HTTPProtocol
 import Testing
 
 @Suite struct HTTPTests {
-    private func read(_ text: String, inPiecesOf size: Int = .max) throws(HTTPProblem) -> [HTTPRequest] {
+    private func read(_ text: String, inPiecesOf size: Int = .max) throws(HTTPParseError) -> [HTTPRequest] {
         var (reader, rest, found) = (HTTPReader(), Array(text.utf8)[...], [HTTPRequest]())
         while !rest.isEmpty {
             reader.append(rest.prefix(size))
@@ -31,9 +31,9 @@ import Testing
             "Content-Length: 4097": .bodyTooLarge,
             "Content-Length: 99999999999999999999": .bodyTooLarge, "A: " + String(repeating: "b", count: 16 << 10): .headTooLarge,
         ]
-        for (head, status) in heads { #expect(#expect(throws: HTTPProblem.self) { try request(head) }?.status == status, "\(head.prefix(50))") }
+        for (head, status) in heads { #expect(#expect(throws: HTTPParseError.self) { try request(head) }?.status == status, "\(head.prefix(50))") }
         for text in [".status", "SELECT 1\n\n", "GET /?%4 HTTP/1.1\n\n", "PRI * HTTP/2.0\r\n\r\n"] {
-            #expect(throws: HTTPProblem.self) { try read(text) }
+            #expect(throws: HTTPParseError.self) { try read(text) }
         }
     }
 
@@ -44,10 +44,10 @@ import Testing
     }
 
     @Test func `what other sites make a browser send is known`() throws {
-        #expect(try !request("Host: a:1\r\nOrigin: http://a:1").isOfOtherSite)
-        for head in ["Host: a:1\r\nOrigin: http://a:2", "Origin: null", "Sec-Fetch-Site: same-site"] { #expect(try request(head).isOfOtherSite) }
+        #expect(try !request("Host: a:1\r\nOrigin: http://a:1").isCrossOrigin)
+        for head in ["Host: a:1\r\nOrigin: http://a:2", "Origin: null", "Sec-Fetch-Site: same-site"] { #expect(try request(head).isCrossOrigin) }
         #expect(
-            try ["127.0.0.1:1", "[::1]:1", "localhost", "127.0.0.1.example"].map { try request("Host: \($0)").namesAddress } == [
+            try ["127.0.0.1:1", "[::1]:1", "localhost", "127.0.0.1.example"].map { try request("Host: \($0)").hasAddressAsHost } == [
                 true, true, true, false,
             ])
     }

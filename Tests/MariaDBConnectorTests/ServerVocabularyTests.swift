@@ -39,9 +39,9 @@ import Testing
         let connection = try await open(server.target())
         let rows = try await connection.run("SELECT LOWER(FUNCTION) FROM information_schema.SQL_FUNCTIONS").text
         #expect(rows.count > 150)
-        let unknown = rows.compactMap { $0[0] }.filter { !RepeatableFunction.isNamed($0) && !RepeatableFunction.isKnownOther($0) }
+        let unknown = rows.compactMap { $0[0] }.filter { !DeterministicFunction.isNamed($0) && !DeterministicFunction.isKnownNondeterministic($0) }
         #expect(unknown == [], "say in RepeatableFunction whether they do")
-        let both = rows.compactMap { $0[0] }.filter { RepeatableFunction.isNamed($0) && RepeatableFunction.isKnownOther($0) }
+        let both = rows.compactMap { $0[0] }.filter { DeterministicFunction.isNamed($0) && DeterministicFunction.isKnownNondeterministic($0) }
         #expect(both == [])
         try await connection.end()
     }

@@ -1,6 +1,6 @@
-import LocalDatabase
 import ClusterModel
 import Glibc
+import LocalDatabase
 import MariaDBServer
 import Synchronization
 import Testing
@@ -83,7 +83,7 @@ final class Watched: Sendable {
         return try #require(found, "\(all)", sourceLocation: location)
     }
 
-    func problem(within seconds: Double = 30, at location: SourceLocation = #_sourceLocation) async throws -> ServerProblem {
+    func problem(within seconds: Double = 30, at location: SourceLocation = #_sourceLocation) async throws -> MariaDBServerError {
         try await first(within: seconds, at: location) { if case .failed(let problem) = $0 { problem } else { nil } }
     }
 

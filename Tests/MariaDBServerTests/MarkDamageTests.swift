@@ -42,7 +42,7 @@ import Testing
         #expect(try files.origin() == .own)
         for bytes in damaged("own\n") + damaged("cluster\n") {
             try write(bytes, to: files.paths.origin)
-            #expect(throws: ServerProblem.self, "\(bytes)") { try files.origin() }
+            #expect(throws: MariaDBServerError.self, "\(bytes)") { try files.origin() }
         }
     }
 }

@@ -64,7 +64,7 @@ struct MechanismTests {
     @Test func `a program that cannot be run is an error with its reason, and leaves no zombie`() throws {
         let lab = try Lab(below: "log")
         let log = try ServerLog(path: lab.directory)
-        #expect(throws: ServerProblem.system(trying: "run", path: "/etc", code: EACCES)) { try ChildProcess("/etc", [], in: "/", log: log) }
+        #expect(throws: MariaDBServerError.system(trying: "run", path: "/etc", code: EACCES)) { try ChildProcess("/etc", [], in: "/", log: log) }
     }
 
     @Test func `restarts wait longer and longer, and a minute of health forgives`() {
@@ -91,11 +91,11 @@ struct MechanismTests {
     @Test func `a socket directory that others can enter is refused`() throws {
         let lab = try Lab(below: "open")
         #expect(mkdir(lab.directory, 0o755) == 0)
-        #expect(throws: ServerProblem.socketDirectoryUnsafe(path: lab.directory, why: "other users have access to it")) {
+        #expect(throws: MariaDBServerError.socketDirectoryUnsafe(path: lab.directory, why: "other users have access to it")) {
             try ServerPaths.verifyPrivate(lab.directory)
         }
         #expect(symlink("/tmp", lab.directory + "/link") == 0)
-        #expect(throws: ServerProblem.socketDirectoryUnsafe(path: lab.directory + "/link", why: "it is not a directory itself")) {
+        #expect(throws: MariaDBServerError.socketDirectoryUnsafe(path: lab.directory + "/link", why: "it is not a directory itself")) {
             try ServerPaths.verifyPrivate(lab.directory + "/link")
         }
     }

@@ -44,7 +44,7 @@ struct PrivateServerTests {
         #expect(lab.sql("CREATE DATABASE shop; CREATE TABLE shop.t (a INT); INSERT INTO shop.t VALUES (41)").code == 0)
         kill(running.pid, SIGKILL)
         let end = try await watched.first { if case .exited(let end) = $0 { end } else { nil } }
-        #expect(end.words == "was killed by signal 9" && end.restartInMs == 200 && end.failuresInARow == 1)
+        #expect(end.explanation == "was killed by signal 9" && end.restartInMs == 200 && end.failuresInARow == 1)
         #expect(!end.lastLogLines.isEmpty && end.lastLogLines.count <= 15)
         let again = try await watched.ready(2)
         #expect(again.pid != running.pid)

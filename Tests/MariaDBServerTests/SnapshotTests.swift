@@ -64,8 +64,8 @@ private final class Passage: Sendable {
     var bytes: Int { told.withLock { $0.bytes } }
 
     /// How it ended: the position, or why not.
-    func end(within seconds: Double = 60, at location: SourceLocation = #_sourceLocation) async throws -> Result<Position, ServerProblem> {
-        let found = try await eventually(seconds) { () -> Result<Position, ServerProblem>? in
+    func end(within seconds: Double = 60, at location: SourceLocation = #_sourceLocation) async throws -> Result<Position, MariaDBServerError> {
+        let found = try await eventually(seconds) { () -> Result<Position, MariaDBServerError>? in
             told.withLock { told in
                 for case .failed(let problem) in told.received { return .failure(problem) }
                 for event in told.restored {
@@ -222,7 +222,7 @@ struct SnapshotFilesTests {
     @Test func `a copy that is not whole replaces nothing`() throws {
         let lab = try Lab()
         _ = Lab.shell("mkdir -p '\(lab.directory)/mariadb.receiving' '\(lab.directory)/mariadb'")
-        #expect(throws: ServerProblem.self) { try SnapshotFiles(directory: lab.directory).swap() }
+        #expect(throws: MariaDBServerError.self) { try SnapshotFiles(directory: lab.directory).swap() }
         #expect(listing(lab) == "mariadb\nmariadb.receiving\n")
     }
 }

@@ -15,27 +15,27 @@ import TextProtocol
 
 /// The gate on a real database. Slaves are what the test says they are.
 @Suite(.serialized) @LoopActor struct CommitGateTests {
-    private final class Host: LeadingHost {
+    private final class Host: MasterDelegate {
         let clusterProblem: String? = nil
-        let ownProblem: String? = nil
+        let localProblem: String? = nil
         let context: NodeContext
 
         init(_ context: NodeContext) { self.context = context }
 
         var elections: ElectionDriver { preconditionFailure("a gate asks for none") }
         var snapshots: SnapshotServer { preconditionFailure("a gate asks for none") }
-        var unproven: Doorstep { preconditionFailure("a gate asks for none") }
+        var unauthenticated: PreAuthConnectionLimiter { preconditionFailure("a gate asks for none") }
         var transactionIDs: any TransactionIDKeeper { preconditionFailure("a gate asks for none") }
         var notReady: ReplyError? { nil }
-        var readsWords: String { "" }
+        var readAvailabilityHint: String { "" }
         var serverID: UInt32 { 1 }
         func isLeading(as master: MasterRole) -> Bool { true }
         func becameMaster() {}
         func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {}
         func keep(_ list: MemberList) throws(SystemError) {}
         func slaveFellSilent(_ id: NodeID) {}
-        func spreadMemoryTables() {}
-        func lookAtFitness() {}
+        func replicateMemoryTables() {}
+        func checkMasterFitness() {}
         func giveWay(to rival: NodeID) {}
     }
 
@@ -67,7 +67,7 @@ import TextProtocol
             }
             try await until("the database's set-up") { master.gate.isHolding }
             // What the database holds already must be on enough nodes before anybody is served.
-            #expect(isServing.value == nil && master.gate.waitingWords != nil)
+            #expect(isServing.value == nil && master.gate.blockedMessage != nil)
             try await onLoop { _ in master.gate.acked(by: slaves[0], to: position) }
             try #require(isServing.value).get()
             try await body(master)
@@ -116,7 +116,7 @@ import TextProtocol
         try await withMaster { master in
             let written = insert(master.server, "SET SESSION gtid_seq_no=100000; INSERT INTO test.t VALUES (1)")
             try await until("the gap") { master.fanout.gap != nil }
-            #expect(master.gate.waitingWords?.contains("gtid_seq_no") == true)
+            #expect(master.gate.blockedMessage?.contains("gtid_seq_no") == true)
             try await onLoop { _ in master.gate.configure(voters: [master.host.context.id], copies: 1) }
             try await written.value
         }

@@ -11,13 +11,13 @@ import Testing
 @Suite(.serialized) @LoopActor struct SlaveFeedTests {
     @LoopActor private final class Link: ChannelHandler {
         private let channel: Channel
-        let flow: LogFlow
+        let flow: LogFlowControl
         let feed: SlaveFeed
         private(set) var gone: String?
 
         init(_ context: NodeContext, _ fanout: BinlogFanout, _ descriptor: Int32, number: UInt32) {
             channel = Channel(context.loop, descriptor)
-            flow = LogFlow(context, channel)
+            flow = LogFlowControl(context, channel)
             feed = SlaveFeed(context, fanout, flow, after: .start, serverID: number, journal: nil)
             feed.gone = { [weak self] in self?.gone = $0 }
         }

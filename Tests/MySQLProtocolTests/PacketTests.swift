@@ -44,7 +44,7 @@ import Testing
         let payload = pattern(count)
         var (sequence, other) = (UInt8(3), UInt8(3))
         let whole = framed(payload, sequence: &other)
-        var packets = PacketsUnderWay(payloadBytes: count)
+        var packets = StreamingPacketWriter(payloadBytes: count)
         var (written, read) = ([UInt8](), [UInt8]())
         var reader = PacketReader(payloadBytesMax: count)
         var (firsts, lasts, at) = (0, 0, 0)

@@ -24,7 +24,7 @@ import Testing
         var reply = StatementReply()
         var end = StatementEnd(affected: 1, insertID: 7, status: [.autocommit, .sessionChanged])
         end.session.gtid = GTID("0-1-24")
-        end.session.isAny = true
+        end.session.hasStateChange = true
         end.session.told = [0, 0x11, 9] + Array("last_gtid".utf8) + text("0-1-24") + [2, 1, 0x31]
         #expect(step(&reply, [0, 1, 7, 2, 0x40, 0, 0, 0, 0x16] + end.session.told) == .ended(end))
     }

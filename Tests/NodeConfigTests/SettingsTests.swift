@@ -100,8 +100,8 @@ import Testing
         ("cluster", "nme", "cluster.name"), ("session", "drainMs", "shutdown.drainMs"),
     ])
     func `only a key that is spelt nearly so, in the same section, is thought to be meant`(section: String, name: String, meant: String?) {
-        let words = meant.map { "did you mean \"\($0)\"?" } ?? "Docs/Configuration.md lists them all"
-        #expect(masterProblems("\"\(section)\": {\"\(name)\": 1}") == ["node.json:1: \(section).\(name): unknown key; \(words)"])
+        let explanation = meant.map { "did you mean \"\($0)\"?" } ?? "Docs/Configuration.md lists them all"
+        #expect(masterProblems("\"\(section)\": {\"\(name)\": 1}") == ["node.json:1: \(section).\(name): unknown key; \(explanation)"])
     }
 
     @Test func `a missing file is a problem, and no file is read unless it is named`() {

@@ -37,7 +37,7 @@ import Testing
             let log = AuditLog()
             try log.begin(path, bytesMax: 10_000)
             log.add("switchover", [])
-            for number in 0..<400 { log.add("login \(number) failed", [], isAnybodys: true) }
+            for number in 0..<400 { log.add("login \(number) failed", [], isUnprivileged: true) }
             log.flush(milliseconds: 10_000)
             #expect(try text("audit.log").contains("switchover") && text("audit.log").contains("login 0 failed"))
             #expect(try text("audit.log.overflow").contains("login 399 failed") && text("audit.log.overflow").utf8.count <= 5000)

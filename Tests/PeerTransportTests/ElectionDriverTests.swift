@@ -12,7 +12,7 @@ import Testing
 
 @Suite(.serialized) @LoopActor struct ElectionDriverTests {
     /// Does nothing, and remembers what it was to do.
-    private final class Host: ElectionHost {
+    private final class Host: ElectionDelegate {
         let configuration: Configuration
         private(set) var led: [Epoch] = []
         private(set) var followed: [NodeID?] = []
@@ -20,12 +20,12 @@ import Testing
 
         init(_ configuration: Configuration) { self.configuration = configuration }
 
-        var standing: Standing? { Standing(logEnd: .start, configuration: configuration, isElectable: true) }
-        func standing(isAsked: Bool) -> Standing? { standing }
+        var standing: VoterState? { VoterState(logEnd: .start, configuration: configuration, isElectable: true) }
+        func standing(isAsked: Bool) -> VoterState? { standing }
         func began(_ epoch: Epoch) {}
         func lead(_ epoch: Epoch) { led.append(epoch) }
         func follow(_ leader: NodeID?, _ epoch: Epoch) { followed.append(leader) }
-        func stopLeading(_ epoch: Epoch, _ why: StepDown) {}
+        func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {}
         func install(members text: String) {}
         func keep(_ record: InSyncRecord) -> InSyncRecord? {
             kept.append(record)

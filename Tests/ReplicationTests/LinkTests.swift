@@ -22,17 +22,17 @@ private func hello(_ cluster: String = "ddb") -> Frame.Hello {
 }
 
 private struct Pair {
-    var master: MasterLink
-    var slave: SlaveLink
+    var master: SenderMachine
+    var slave: ReceiverMachine
 
     init(master: LinkIdentity = identity(), slave: LinkIdentity = identity()) throws {
-        self.master = MasterLink(
+        self.master = SenderMachine(
             master, master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), timeoutMs: 1000, nowMs: 0)
-        self.slave = SlaveLink(slave, hello: hello(slave.cluster), checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+        self.slave = ReceiverMachine(slave, hello: hello(slave.cluster), checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
     }
 
     /// The master's answer to the slave's greeting, over the wire's own bytes.
-    mutating func greet() throws -> [MasterLink.Action] {
+    mutating func greet() throws -> [SenderMachine.Action] {
         guard case .send(let challenge) = master.opening.first else { return [] }
         let greeting = slave.received(try wire(challenge), nowMs: 0)
         guard case .send(let hello) = greeting.first else { return [] }
@@ -148,7 +148,7 @@ private func wire(_ frame: Frame) throws -> Frame {
                 Issue.record("taken: \(actions)")
                 return
             }
-            #expect(refusal.reason == .badStream && refusal.words.contains(words) && !pair.slave.isReceiving)
+            #expect(refusal.reason == .badStream && refusal.explanation.contains(words) && !pair.slave.isReceiving)
             #expect(!actions.contains { if case .append = $0 { true } else { false } }, "nothing of it is taken")
         }
     }
@@ -232,7 +232,7 @@ private func wire(_ frame: Frame) throws -> Frame {
             Issue.record("no greeting")
             return
         }
-        var second = MasterLink(
+        var second = SenderMachine(
             identity(), master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 8, count: 32), timeoutMs: 1000, nowMs: 0)
         guard case .send(.refused(let refusal)) = second.received(greeting, nowMs: 0).first else {
             Issue.record("not refused")
@@ -242,7 +242,9 @@ private func wire(_ frame: Frame) throws -> Frame {
     }
 
     @Test func `frames out of turn end the link`() throws {
-        for frame in [Frame.resume([]), .ack(Frame.Ack(received: .start, applied: .start, state: .other("x"), heartbeat: 5)), .events([1]), .gone("x")] {
+        for frame in [
+            Frame.resume([]), .ack(Frame.Ack(received: .start, applied: .start, state: .other("x"), heartbeat: 5)), .events([1]), .gone("x"),
+        ] {
             var pair = try Pair()
             #expect(pair.master.received(frame, nowMs: 0).contains { if case .close = $0 { true } else { false } })
         }
@@ -259,12 +261,12 @@ private func wire(_ frame: Frame) throws -> Frame {
 
 /// Ids are bound to folders on a link, too.
 @Suite struct StrangerTests {
-    private func pair(_ uuid: String, _ members: [UInt32: String]) throws -> (MasterLink, SlaveLink) {
+    private func pair(_ uuid: String, _ members: [UInt32: String]) throws -> (SenderMachine, ReceiverMachine) {
         let identity = LinkIdentity(cluster: "ddb", uuid: uuid, prove: nil, equal: { $0 == $1 })
         let known = Dictionary(uniqueKeysWithValues: members.compactMap { id, uuid in NodeID(rawValue: id).map { ($0, uuid) } })
         return (
-            MasterLink(identity, master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), timeoutMs: 1000, nowMs: 0),
-            SlaveLink(identity, hello: hello(), members: known, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+            SenderMachine(identity, master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), timeoutMs: 1000, nowMs: 0),
+            ReceiverMachine(identity, hello: hello(), members: known, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
         )
     }
 
@@ -282,12 +284,12 @@ private func wire(_ frame: Frame) throws -> Frame {
             Issue.record("not refused")
             return
         }
-        #expect(refusal.reason == .idTaken && refusal.words.contains("its uuid is new, not old"))
+        #expect(refusal.reason == .idTaken && refusal.explanation.contains("its uuid is new, not old"))
         guard case .refused(let other)? = try answer("ab", [2: "ab", 3: "c"]) else {
             Issue.record("not refused under another id")
             return
         }
-        #expect(other.words.contains("its data folder is node 2's"))
+        #expect(other.explanation.contains("assigns its data directory to node 2"))
     }
 
     @Test func `one that the slave knows, or does not know yet, or that does not tell its folder, is greeted`() throws {
@@ -313,7 +315,7 @@ private func wire(_ frame: Frame) throws -> Frame {
                 Issue.record("id \(id) was taken")
                 return
             }
-            #expect(refusal.reason == .idTaken && refusal.words.contains("Docs/Operations.md"))
+            #expect(refusal.reason == .idTaken && refusal.explanation.contains("Docs/Operations.md"))
         }
     }
 }
@@ -347,7 +349,7 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `events are packed where that makes them smaller, and not in large pieces`() throws {
         func framed(_ count: Int, _ pack: @escaping (UnsafeRawBufferPointer) -> [UInt8]?) throws -> Frame? {
-            var events = EventsFrame()
+            var events = EventsFrameBuilder()
             [UInt8](repeating: 9, count: count).withUnsafeBytes { events.append($0) }
             let bytes = events.take(pack)
             #expect(events.eventBytes == 0)

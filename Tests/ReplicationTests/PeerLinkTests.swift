@@ -14,24 +14,24 @@ private func identity(key: UInt8? = 7) -> LinkIdentity {
 }
 
 private struct Peers {
-    var asker: PeerAsker
-    var answerer: PeerAnswerer
+    var asker: RPCClientMachine
+    var answerer: RPCServerMachine
 
     init(asker key: UInt8? = 7, answerer other: UInt8? = 7, wanted: UInt32 = 2) throws {
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
-        asker = PeerAsker(identity(key: key), wanted: try #require(NodeID(rawValue: wanted)), hello: hello)
-        answerer = PeerAnswerer(
+        asker = RPCClientMachine(identity(key: key), wanted: try #require(NodeID(rawValue: wanted)), hello: hello)
+        answerer = RPCServerMachine(
             identity(key: other), own: try #require(NodeID(rawValue: 2)), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000,
             nowMs: 0)
     }
 
     /// The asker's answer to the challenge, as the answerer takes it.
-    mutating func greet() -> [PeerAnswerer.Action] {
+    mutating func greet() -> [RPCServerMachine.Action] {
         guard case .send(let challenge) = answerer.opening.first, case .send(let hello) = asker.received(challenge).first else { return [] }
         return answerer.received(hello, nowMs: 0)
     }
 
-    mutating func meet() -> [PeerAsker.Action] {
+    mutating func meet() -> [RPCClientMachine.Action] {
         guard case .send(let welcome) = greet().first else { return [] }
         return asker.received(welcome)
     }
@@ -60,7 +60,7 @@ private struct Peers {
     @Test func `a proof for a slave's link opens no connection between peers`() throws {
         var peers = try Peers()
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
-        var slave = SlaveLink(identity(), hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+        var slave = ReceiverMachine(identity(), hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
         guard case .send(let challenge) = peers.answerer.opening.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first else {
             Issue.record("no greeting")
             return
@@ -80,8 +80,8 @@ private struct Peers {
             let identity = LinkIdentity(cluster: "ddb", uuid: uuid, prove: nil, equal: { $0 == $1 })
             let two = try #require(NodeID(rawValue: 2))
             let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
-            var asker = PeerAsker(identity, wanted: two, uuid: "old", hello: hello)
-            let answerer = PeerAnswerer(identity, own: two, epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000, nowMs: 0)
+            var asker = RPCClientMachine(identity, wanted: two, uuid: "old", hello: hello)
+            let answerer = RPCServerMachine(identity, own: two, epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000, nowMs: 0)
             guard case .send(let challenge) = answerer.opening.first else {
                 Issue.record("nothing was said")
                 return
@@ -91,7 +91,7 @@ private struct Peers {
             guard !answers else { continue }
             // It hears who looked for whom, with the proof.
             var sought = answerer
-            var heard: [PeerAnswerer.Action] = []
+            var heard: [RPCServerMachine.Action] = []
             for case .send(let frame) in said { heard += sought.received(frame, nowMs: 0) }
             guard case .close(let refusal) = heard.last else {
                 Issue.record("it was not told")

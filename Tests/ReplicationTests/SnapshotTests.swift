@@ -7,15 +7,15 @@ private let identity = LinkIdentity(cluster: "ddb", prove: nil, equal: { $0 == $
 private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, server: 1, sequence: sequence)) }
 
 @Suite struct SnapshotLinkTests {
-    private var joiner: PeerAsker
-    private var donor: PeerAnswerer
+    private var joiner: RPCClientMachine
+    private var donor: RPCServerMachine
 
     /// A connection on which both have proved themselves.
     init() throws {
         let two = try #require(NodeID(rawValue: 2))
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 4, address: "h:1", nonce: [5], proof: [])
-        joiner = PeerAsker(identity, wanted: two, hello: hello)
-        donor = PeerAnswerer(identity, own: two, epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
+        joiner = RPCClientMachine(identity, wanted: two, hello: hello)
+        donor = RPCServerMachine(identity, own: two, epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
         for case .send(let challenge) in donor.opening {
             for case .send(let hello) in joiner.received(challenge) {
                 for case .send(let welcome) in donor.received(hello, nowMs: 0) { _ = joiner.received(welcome) }
@@ -28,8 +28,8 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test mutating func `who asks for a snapshot waits its turn, gets the pieces and the end`() {
-        #expect(joiner.wantSnapshot(.logical) == [.send(.snapshotWanted(.logical))])
-        #expect(donor.received(.snapshotWanted(.logical), nowMs: 0) == [.giveSnapshot(.logical)])
+        #expect(joiner.requestSnapshot(.logical) == [.send(.snapshotWanted(.logical))])
+        #expect(donor.received(.snapshotWanted(.logical), nowMs: 0) == [.sendSnapshot(.logical)])
         #expect(donor.ticked(nowMs: 5000).isEmpty, "who takes a snapshot need not ask for anything")
         #expect(joiner.received(.snapshotQueued(ahead: 2)) == [.snapshot(.queued(ahead: 2))])
         #expect(joiner.received(.snapshotData([1, 2])) == [.snapshot(.piece([1, 2]))])
@@ -40,7 +40,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test mutating func `an end that tells of more than came is refused`() {
-        _ = joiner.wantSnapshot(.physical)
+        _ = joiner.requestSnapshot(.physical)
         _ = joiner.received(.snapshotData([1, 2]))
         #expect(joiner.received(.snapshotDone(done(3))).contains { if case .close(let why) = $0 { why.reason == .badStream } else { false } })
     }
@@ -50,23 +50,23 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
             var unasked = joiner
             #expect(unasked.received(frame).contains { if case .close = $0 { true } else { false } })
         }
-        _ = joiner.wantSnapshot(.physical)
+        _ = joiner.requestSnapshot(.physical)
         _ = joiner.received(.snapshotDone(done(0)))
         #expect(joiner.received(.snapshotData([1])).contains { if case .close = $0 { true } else { false } })
     }
 
     @Test mutating func `nobody is given a snapshot who has not proved himself, or has one under way`() throws {
-        var stranger = PeerAnswerer(identity, own: try #require(NodeID(rawValue: 2)), epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
-        #expect(!stranger.received(.snapshotWanted(.physical), nowMs: 0).contains(.giveSnapshot(.physical)))
+        var stranger = RPCServerMachine(identity, own: try #require(NodeID(rawValue: 2)), epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
+        #expect(!stranger.received(.snapshotWanted(.physical), nowMs: 0).contains(.sendSnapshot(.physical)))
         _ = donor.received(.snapshotWanted(.physical), nowMs: 0)
-        #expect(!donor.received(.snapshotWanted(.physical), nowMs: 0).contains(.giveSnapshot(.physical)))
+        #expect(!donor.received(.snapshotWanted(.physical), nowMs: 0).contains(.sendSnapshot(.physical)))
     }
 
     @Test func `a slave that takes a snapshot tells its master how far it is, and takes no events`() throws {
         let (one, two) = (try #require(NodeID(rawValue: 1)), try #require(NodeID(rawValue: 2)))
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 0, address: "h:1", nonce: [5], proof: [])
-        var slave = SlaveLink(identity, hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
-        var master = MasterLink(identity, master: one, epoch: .first, nonce: [9], timeoutMs: 1000, nowMs: 0)
+        var slave = ReceiverMachine(identity, hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+        var master = SenderMachine(identity, master: one, epoch: .first, nonce: [9], timeoutMs: 1000, nowMs: 0)
         for case .send(let challenge) in master.opening {
             for case .send(let hello) in slave.received(challenge, nowMs: 0) { _ = master.received(hello, nowMs: 0) }
         }
@@ -117,13 +117,13 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 }
 
 @Suite struct SnapshotRuleTests {
-    private let rule = SnapshotRule(replaysMax: 100)
+    private let rule = SnapshotPolicy(replaysMax: 100)
 
-    private func need(written: Position = .start, applied: Position = .start, master: UInt64, gone: String? = nil) -> SnapshotRule.Need {
-        rule.need(SnapshotRule.Facts(written: written, applied: applied, master: at(master), gone: gone))
+    private func need(written: Position = .start, applied: Position = .start, master: UInt64, gone: String? = nil) -> SnapshotPolicy.Need {
+        rule.need(SnapshotPolicy.Facts(written: written, applied: applied, master: at(master), gone: gone))
     }
 
-    private func takes(_ need: SnapshotRule.Need) -> Bool { if case .snapshot = need { true } else { false } }
+    private func takes(_ need: SnapshotPolicy.Need) -> Bool { if case .snapshot = need { true } else { false } }
 
     @Test func `an empty slave replays a short history and copies a long one`() {
         #expect(need(master: 100) == .replay)
@@ -146,7 +146,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 
     @Test func `a slave with transactions that its master lacks is left alone`() {
         for (written, applied) in [(at(3), at(1)), (at(3), at(3)), (at(1), at(4))] {
-            guard case .byHand = need(written: written, applied: applied, master: 3, gone: "unknown") else {
+            guard case .needsOperator = need(written: written, applied: applied, master: 3, gone: "unknown") else {
                 Issue.record("taken at \(written), \(applied)")
                 continue
             }

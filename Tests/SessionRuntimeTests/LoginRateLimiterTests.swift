@@ -15,7 +15,7 @@ import Testing
         func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int { limit.ended(from: host, isWrong: isWrong, nowMs: nowMs) }
         func ticked(nowMs: Int) -> [UInt64] { limit.ticked(nowMs: nowMs) }
         func left(_ login: UInt64, from host: PeerHost) { limit.left(login, from: host) }
-        func guessers(nowMs: Int) -> [Int] { limit.guessers(nowMs: nowMs).map(\.wrong) }
+        func suspects(nowMs: Int) -> [Int] { limit.suspects(nowMs: nowMs).map(\.wrong) }
     }
 
     private let one = PeerHost(bytes: [10, 0, 0, 1])
@@ -39,8 +39,8 @@ import Testing
         }
         #expect(tried == 110)
         #expect(limit.came(5000, from: other, nowMs: 10_000) == [5000])
-        #expect(limit.guessers(nowMs: 10_000) == [110])
-        #expect(limit.guessers(nowMs: 80_000).isEmpty)
+        #expect(limit.suspects(nowMs: 10_000) == [110])
+        #expect(limit.suspects(nowMs: 80_000).isEmpty)
     }
 
     @Test func `right passwords cost nothing`() {
@@ -71,6 +71,6 @@ import Testing
             #expect(limit.came(1, from: host, nowMs: number) == [1])
             for _ in 0..<10 { _ = limit.ended(from: host, isWrong: true, nowMs: number) }
         }
-        #expect(limit.guessers(nowMs: 12_000).count <= LoginRateLimiter.hostsMax)
+        #expect(limit.suspects(nowMs: 12_000).count <= LoginRateLimiter.hostsMax)
     }
 }

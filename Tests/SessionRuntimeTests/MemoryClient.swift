@@ -84,7 +84,7 @@ import TextProtocol
     var isOver: Bool { isClosed }
     var writtenBytes: UInt64 { 0 }
 
-    private func isThrough() {
+    private func finishReply() {
         replies.append(reply)
         reply = Reply()
     }
@@ -97,20 +97,20 @@ import TextProtocol
         reply.rows.append(fields)
     }
 
-    func piece(_ piece: PayloadPiece) { pieces += 1 }
+    func piece(_ piece: PayloadChunk) { pieces += 1 }
 
     func ended(_ end: ResultEnd) {
         reply.end = end
-        if !end.more { isThrough() }
+        if !end.more { finishReply() }
     }
 
     func failed(_ error: ReplyError) {
         reply.error = error
-        isThrough()
+        finishReply()
     }
 
     func done(_ fields: [ReplyField]) {
         reply.fields = fields
-        isThrough()
+        finishReply()
     }
 }

@@ -19,12 +19,12 @@ import TextProtocol
 @testable import SessionRuntime
 
 /// A node as its clients' sessions see it, on the test's loop and a real database: what it is, the test says.
-@LoopActor final class TestNode: SessionDelegate, LoginService, AdminHandler, NodeArrivals {
+@LoopActor final class TestNode: SessionDelegate, LoginService, AdminHandler, PeerConnectionHandler {
     private(set) var facts: NodeFacts
     private let loop: EventLoop
     private(set) lazy var service = ClientService(
         SessionEnvironment(loop, common, NodeServices(delegate: self, logins: self, admin: self), facts, log: NodeLog(level: .critical, json: false)))
-    let common: ClientsInCommon
+    let common: SharedClientState
     private var listener: Listener?
     /// What a linearizable read is to see; nil: nobody confirms anything.
     var confirmed: Position? = .start
@@ -58,7 +58,7 @@ import TextProtocol
         self.loop = loop
         facts = NodeFacts(settings, id: .unnamed, uuid: "0123456789", address: "127.0.0.1:1")
         (facts.role, facts.reportedRole, facts.wasReady, facts.isDatabaseUp) = (role, role == .master ? .master : .slave, true, true)
-        common = ClientsInCommon(AppliedPosition(), connectionsMax: settings.pool.connectionsMax, outputBytes: 1 << 20)
+        common = SharedClientState(AppliedPosition(), connectionsMax: settings.pool.connectionsMax, outputBytes: 1 << 20)
     }
 
     /// The node is another from now on.
@@ -76,7 +76,7 @@ import TextProtocol
     /// Other nodes can pass their sessions on to it; where.
     func listen() throws -> NodeAddress {
         let new = try Listener(loop, host: "127.0.0.1", port: 0) { [unowned self] in
-            TextDoor(service, self).accepted($0)
+            TextAcceptor(service, self).accepted($0)
         } exhausted: { _ in
         }
         listener = new
@@ -98,7 +98,7 @@ import TextProtocol
     // MARK: What sessions ask
 
     func publishFacts() {}
-    func renewDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) { done(true) }
+    func reloadDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) { done(true) }
     var notReady: ReplyError? { facts.notReady }
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         confirmations += 1

@@ -7,7 +7,6 @@ import Replication
 
 @testable import DataDirectory
 @testable import ReplicationLog
-
 @testable import Slave
 
 /// Fills a journal from a server's binlog, event by event.

@@ -11,7 +11,6 @@ import Testing
 
 @testable import DataDirectory
 @testable import ReplicationLog
-
 @testable import Slave
 
 @Suite(.serialized)

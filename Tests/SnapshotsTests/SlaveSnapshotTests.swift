@@ -23,7 +23,7 @@ import TextProtocol
             calls.append("replace")
         }
         func reconnectDatabase(_ why: String) {}
-        func partedIsReplaced() {}
+        func divergedDatabaseReplaced() {}
         func snapshotReplaced() {}
     }
 
@@ -44,16 +44,16 @@ import TextProtocol
         try await onLoop { _ in snapshot.stop() }
     }
 
-    private func facts(written: Position = .start, gone: String? = nil) -> SnapshotRule.Facts {
-        SnapshotRule.Facts(written: written, applied: written, master: at(90), gone: gone)
+    private func facts(written: Position = .start, gone: String? = nil) -> SnapshotPolicy.Facts {
+        SnapshotPolicy.Facts(written: written, applied: written, master: at(90), gone: gone)
     }
 
     @Test func `with nobody to give one it tries again, and its link rests meanwhile`() async throws {
         try await withSnapshot { snapshot, slave in
             try await onLoop { _ in snapshot.consider(facts(gone: "purged")) }
-            #expect(snapshot.isUnderWay && !snapshot.keepsLog && slave.calls == ["suspend"])
+            #expect(snapshot.isUnderWay && !snapshot.hasConsistentLog && slave.calls == ["suspend"])
             // The other slave was asked first, then the master.
-            try await until("the pause") { snapshot.words?.contains("trying again soon: the master, node 2") == true }
+            try await until("the pause") { snapshot.explanation?.contains("trying again soon: the master, node 2") == true }
             #expect(snapshot.notReady?.text.contains("takes a snapshot") == true && slave.calls == ["suspend"])
         }
     }
@@ -62,9 +62,9 @@ import TextProtocol
         try await withSnapshot { snapshot, slave in
             let rebuild = SlaveSnapshot.Rebuild(floor: at(80), after: at(79))
             #expect(try await onLoop { _ in snapshot.begin(rebuild, why: "it can't apply") })
-            #expect(snapshot.isUnderWay && snapshot.keepsLog && slave.calls == [])
+            #expect(snapshot.isUnderWay && snapshot.hasConsistentLog && slave.calls == [])
             #expect(try await onLoop { _ in !snapshot.begin(rebuild, why: "again") }, "one at a time")
-            try await onLoop { _ in snapshot.isNeededNoMore() }
+            try await onLoop { _ in snapshot.cancelAutomaticRebuild() }
             #expect(!snapshot.isUnderWay && slave.calls == ["resume"])
         }
     }

@@ -3,7 +3,7 @@ import Testing
 
 /// Texts in the character sets that a client may choose.
 struct CharsetTests {
-    private func sortedIn(_ charset: String, _ parts: [UInt8]...) throws -> Result<Classification, Unsorted> {
+    private func sortedIn(_ charset: String, _ parts: [UInt8]...) throws -> Result<Classification, ClassificationError> {
         let mode = LexicalMode(sqlMode: "", charset: try #require(ClientCharset(name: charset)))
         return sorted(Array(parts.joined()), mode: mode)
     }

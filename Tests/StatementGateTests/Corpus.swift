@@ -49,22 +49,22 @@ extension StatementGate.GateDecision {
 
 func sorted(
     _ sql: String, mode: LexicalMode = .standard, prepared: PreparedStatements = PreparedStatements()
-) -> Result<Classification, Unsorted> {
+) -> Result<Classification, ClassificationError> {
     sorted(Array(sql.utf8), mode: mode, prepared: prepared)
 }
 
 func sorted(
     _ sql: [UInt8], mode: LexicalMode = .standard, prepared: PreparedStatements = PreparedStatements()
-) -> Result<Classification, Unsorted> {
+) -> Result<Classification, ClassificationError> {
     sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
 }
 
-func verdict(_ result: Result<Classification, Unsorted>, _ role: Role, _ options: GateOptions = GateOptions()) -> GateDecision {
+func verdict(_ result: Result<Classification, ClassificationError>, _ role: Role, _ options: GateOptions = GateOptions()) -> GateDecision {
     decide(result, role: role, options: options, master: "127.0.0.1:7001")
 }
 
-extension Result<Classification, Unsorted> {
-    var reason: Unsorted.Reason? {
+extension Result<Classification, ClassificationError> {
+    var reason: ClassificationError.Reason? {
         switch self {
         case .success: nil
         case .failure(let unsorted): unsorted.reason

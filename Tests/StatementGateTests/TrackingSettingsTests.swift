@@ -21,7 +21,9 @@ struct TrackingSettingsTests {
     }
 
     @Test func `a variable without a scope is given one, wherever it is set`() {
-        func told(_ sql: String) -> String? { sorted(sql).classification?.tellingOfAll(Array(sql.utf8)).map { String(decoding: $0, as: UTF8.self) } }
+        func told(_ sql: String) -> String? {
+            sorted(sql).classification?.withExplicitSessionScope(Array(sql.utf8)).map { String(decoding: $0, as: UTF8.self) }
+        }
         #expect(
             told("SET @@sql_mode='', @a=@@autocommit, @@`autocommit` = 1") == "SET @@SESSION.sql_mode='', @a=@@autocommit, @@SESSION.`autocommit` = 1"
         )

@@ -207,7 +207,7 @@ struct BinlogImportTests {
         let backwards = #expect(throws: JournalProblem.self) { try run() }
         #expect(backwards?.description.hasSuffix("came after 0-1-3: the binlog goes backwards") == true)
         File.write([0xfe, 0x62, 0x69, 0x6e] + format.served + made[1].bytes, to: database + "/binlog.000002")
-        #expect(#expect(throws: JournalProblem.self) { try run() }?.description.contains("does not tell at its head") == true)
+        #expect(#expect(throws: JournalProblem.self) { try run() }?.description.contains("has no GTID list in its header") == true)
     }
 
     @Test func `a full journal's disk leaves what can be done again`() throws {

@@ -28,7 +28,7 @@ struct BinlogTailTests {
         }
 
         func sent(_ file: String, _ offset: Int, isAll: Bool) {
-            tail?.sent(upTo: BinlogPlace(file: Array(file.utf8), offset: UInt64(offset)), isAll: isAll)
+            tail?.sent(upTo: BinlogCoordinates(file: Array(file.utf8), offset: UInt64(offset)), isAll: isAll)
         }
 
         func read() {

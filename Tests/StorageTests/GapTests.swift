@@ -12,7 +12,7 @@ import Testing
 /// A transaction that is missing in the midst of a log is noticed wherever the log is read.
 @Suite struct GapTests {
     private static let recording = Task { try await Recording.make(2) }
-    private static let words = "transaction 0-258-5 comes after 0-1-3: what is between them is missing"
+    private static let explanation = "transaction 0-258-5 comes after 0-1-3: what is between them is missing"
 
     private let format: FormatDescription
     private let folder: TestDirectory
@@ -33,7 +33,7 @@ import Testing
             try body()
             Issue.record("not noticed")
         } catch {
-            #expect("\(error)".contains(Self.words), "\(error)")
+            #expect("\(error)".contains(Self.explanation), "\(error)")
         }
     }
 

@@ -58,7 +58,7 @@ struct JournalCutTests {
         #expect(cut == expected)
         #expect(files.state.written == at(count) && files.state.durable == at(count) && files.history == history(count))
         let tail = try Made.scan(saved)
-        #expect(tail.stateAtHead == history(count).state && tail.first == gone.first?.gtid && tail.last == gone.last?.gtid)
+        #expect(tail.initialGTIDState == history(count).state && tail.first == gone.first?.gtid && tail.last == gone.last?.gtid)
         let again = try open(segmentBytes: segmentBytes)
         #expect(again.state == files.state)
         // It goes on with another master's.
@@ -105,7 +105,8 @@ struct JournalCutTests {
         let state = files.state
         for text in ["0-1-1", "0-258-2", "0-1-4", "0-258-6", "0-1027-9", "0-1027-5"] {
             let problem = #expect(throws: JournalProblem.self) { try files.cut(to: Position(GTID(text)), savingTo: saved) }
-            #expect(problem?.description == "the journal can't be cut behind \(text): it holds what comes after 0-1-2 up to 0-1027-8, and not that")
+            #expect(
+                problem?.description == "the journal can't be truncated after \(text): it holds what comes after 0-1-2 up to 0-1027-8, and not that")
         }
         #expect(throws: JournalProblem.self) { try files.cut(to: .start, savingTo: saved) }
         #expect(files.state == state && access(saved, F_OK) != 0)

@@ -72,7 +72,7 @@ struct JournalDamageTests {
         guard held < count else { return }
         // It is known that more was acknowledged, and what was wrong is told.
         #expect(LogEnd(state.written) < state.promise.logEnd, "\(what): silently shorter")
-        #expect(Standing(logEnd: LogEnd(state.written), acknowledged: state.promise.logEnd, configuration: .unknown, isElectable: true).isShort)
+        #expect(VoterState(logEnd: LogEnd(state.written), acknowledged: state.promise.logEnd, configuration: .unknown, isElectable: true).isShort)
         // The next opening finds it in order, and still knows.
         let again = try open()
         #expect(again.state.written == state.written && again.state.promise == state.promise, "\(what)")
@@ -237,8 +237,8 @@ struct JournalDamageTests {
         // The same machine's start: a kill leaves no hole.
         #expect(try open().findings.first?.kind == .damage(keptIn: folder.path + "/cut-off/damaged-1"))
         restore(copy)
-        let words = "acknowledged \(gtid(5)) another-start"
-        let line = words + " " + CheckedText.checksum(words)
+        let explanation = "acknowledged \(gtid(5)) another-start"
+        let line = explanation + " " + ChecksummedText.checksum(explanation)
         File.write(Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8), to: mark)
         let opened = try open()
         #expect(opened.findings.map(\.kind) == [.tornEnd] && opened.state.written == gtid(5) && opened.state.promise == .upTo(gtid(5)))
@@ -292,7 +292,7 @@ struct JournalDamageTests {
         File.write(bytes, to: path(1))
         let problem = #expect(throws: JournalReadProblem.self) { try reader.read(files.index) }
         #expect(problem?.description == "journal.000001: a binlog event's checksum is wrong: its bytes were damaged")
-        try files.lookThrough()
+        try files.rescan()
         #expect(files.state.written == gtid(7) && files.state.promise == .upTo(gtid(8)))
         #expect(files.perform([recording.transactions[7].append]) == nil)
         #expect(try open().state.written == gtid(8))

@@ -143,11 +143,11 @@ enum Made {
     /// The transactions that `mariadb-binlog` finds in files.
     static func gtids(_ paths: [String]) throws -> [GTID] {
         let read = ProcessFacts.shell("mariadb-binlog --no-defaults --verify-binlog-checksum " + paths.map { "'\($0)'" }.joined(separator: " "))
-        guard read.code == 0 else { throw Unreadable(words: read.output) }
+        guard read.code == 0 else { throw Unreadable(explanation: read.output) }
         return read.output.split(separator: "\n").compactMap { line in
             line.firstRange(of: "\tGTID ").flatMap { GTID(line[$0.upperBound...].prefix { $0 != " " }) }
         }
     }
 
-    private struct Unreadable: Error { let words: String }
+    private struct Unreadable: Error { let explanation: String }
 }

@@ -57,7 +57,7 @@ struct JournalHistoryTests {
 
     @Test func `every file tells at its head where each writer ended`() throws {
         let files = try filled(segmentBytes: 320)
-        let heads = try files.index.segments.map { try Made.scan(directory + "/" + $0.fileName).stateAtHead }
+        let heads = try files.index.segments.map { try Made.scan(directory + "/" + $0.fileName).initialGTIDState }
         #expect(heads.count == 8)
         #expect(heads.first == [] && heads[4] == gtids("0-1-3", "0-258-4") && heads[7] == gtids("0-1-3", "0-258-5", "0-769-6", "0-1027-7"))
     }
@@ -164,7 +164,7 @@ struct JournalHistoryTests {
         mkdir(directory, 0o700)
         File.write(Array("0-258\n".utf8), to: directory + "/start")
         let files = try open()
-        #expect(files.findings.map(\.description) == ["\(directory)/start at byte 0: it is no list of GTIDs"])
+        #expect(files.findings.map(\.description) == ["\(directory)/start at byte 0: it is not a list of GTIDs"])
         #expect(files.state.isNew && files.state.promise == .unknown)
     }
 }

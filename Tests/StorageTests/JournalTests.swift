@@ -122,7 +122,7 @@ struct JournalTests {
             for transaction in transactions { journal.add(transaction.append) }
         }
         try await until("what came before") { journal.received == last && journal.isSettled }
-        try await onLoop { _ in for _ in 0..<SyncPace.neededInARow { journal.pace.synced(in: 1) } }
+        try await onLoop { _ in for _ in 0..<SyncLatencyTracker.neededInARow { journal.pace.synced(in: 1) } }
         return journal
     }
 
@@ -144,7 +144,7 @@ struct JournalTests {
     /// Whether what was added in a turn is written at its end. What the queue does is told later than this is asked.
     private func isDoneAtTurnEnd(_ journal: Journal, _ commands: [JournalCommand]) async throws -> Bool {
         try await answer { loop, done in
-            for _ in 0..<SyncPace.neededInARow { journal.pace.synced(in: 1) }
+            for _ in 0..<SyncLatencyTracker.neededInARow { journal.pace.synced(in: 1) }
             for command in commands { journal.add(command) }
             LoopActor.post { done(journal.isSettled) }
         }
@@ -169,7 +169,7 @@ struct JournalTests {
         let journal = try await awaited(transactions[..<1])
         try await onLoop { _ in
             journal.pace.synced(in: .max)
-            for _ in 0..<SyncPace.neededInARow { journal.add(.append([0], through: nil, wholeBytes: 0)) }
+            for _ in 0..<SyncLatencyTracker.neededInARow { journal.add(.append([0], through: nil, wholeBytes: 0)) }
         }
         try await until("the writes") { journal.isSettled }
         try await onLoop { _ in
@@ -191,7 +191,7 @@ struct JournalTests {
         let purged = Position(transactions[3].gtid)
         try await onLoop { _ in
             journal.isAwaited = true
-            for _ in 0..<SyncPace.neededInARow { journal.pace.synced(in: 1) }
+            for _ in 0..<SyncLatencyTracker.neededInARow { journal.pace.synced(in: 1) }
             journal.add(transactions[7].append)
             journal.purge(upTo: purged)
         }
@@ -200,12 +200,12 @@ struct JournalTests {
     }
 
     @Test func `the loop waits for no disk that was slow once, until it was fast many times`() {
-        var pace = SyncPace()
+        var pace = SyncLatencyTracker()
         #expect(!pace.isFast)
-        for _ in 0..<SyncPace.neededInARow { pace.synced(in: SyncPace.fastNs) }
+        for _ in 0..<SyncLatencyTracker.neededInARow { pace.synced(in: SyncLatencyTracker.fastNs) }
         #expect(pace.isFast)
-        pace.synced(in: SyncPace.fastNs + 1)
-        for _ in 1..<SyncPace.neededInARow { pace.synced(in: 1) }
+        pace.synced(in: SyncLatencyTracker.fastNs + 1)
+        for _ in 1..<SyncLatencyTracker.neededInARow { pace.synced(in: 1) }
         #expect(!pace.isFast)
         pace.synced(in: 1)
         #expect(pace.isFast)

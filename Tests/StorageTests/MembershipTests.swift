@@ -21,9 +21,9 @@ import Testing
         ("stamp 1.3\na 1 h:1 voter\nb 2 h:2 voter\n", "id 1 is this node's"), ("stamp 1.3\na 2 h:1 voter\n", "this node is not in it"),
         ("stamp 1.3\nm 1 h:1 voter\na 1 h:2 voter\n", "two nodes of id 1"),
         ("stamp 1.3\nm 1 h:1 learner\n", "none of its nodes holds data and votes"),
-        ("stamp 1.3\nm 2 h:1 voter\n", "this node is in the list as node 2"), ("\u{0}\u{1}\u{2}\n", "no list of members"),
-        ("m one h:1\n", "no list"),
-    ]) func `a wrong list on the disk is an error that names the file, what is wrong and where the way out is told`(text: String, words: String)
+        ("stamp 1.3\nm 2 h:1 voter\n", "this node is in the list as node 2"), ("\u{0}\u{1}\u{2}\n", "not a list of members"),
+        ("m one h:1\n", "not a list"),
+    ]) func `a wrong list on the disk is an error that names the file, what is wrong and where the way out is told`(text: String, explanation: String)
         throws
     {
         let directory = try TestDirectory()
@@ -32,7 +32,7 @@ import Testing
             _ = try Membership(path: path, own: own)
             Issue.record("taken")
         } catch {
-            #expect("\(error)".contains(path) && "\(error)".contains(words) && "\(error)".contains("Docs/Operations.md"), "\(error)")
+            #expect("\(error)".contains(path) && "\(error)".contains(explanation) && "\(error)".contains("Docs/Operations.md"), "\(error)")
             #expect(!error.isSystem)
         }
     }
@@ -43,13 +43,15 @@ import Testing
         var membership = try Membership(path: try write(forced, in: directory), own: own)
         #expect(membership.list.isForced && membership.text == forced)
         let others = "stamp 2.4\nm 1 h:1 voter\nb 2 h:2 voter\n"
-        func offered(_ text: String, isOfMaster: Bool) -> Membership.Offer { membership.offered(text, to: own, isOfMaster: isOfMaster) }
-        #expect(offered(others, isOfMaster: false) == .known)
+        func offered(_ text: String, isFromMaster: Bool) -> Membership.ServerCapabilities {
+            membership.offered(text, to: own, isFromMaster: isFromMaster)
+        }
+        #expect(offered(others, isFromMaster: false) == .known)
         let list = try #require(Membership.parse(others))
         #expect(!list.isForced)
-        #expect(offered(others, isOfMaster: true) == .newer(list))
+        #expect(offered(others, isFromMaster: true) == .newer(list))
         try membership.install(list)
-        #expect(offered(forced, isOfMaster: true) == .known)
+        #expect(offered(forced, isFromMaster: true) == .known)
     }
 
     @Test func `another node's list is taken where it is newer and makes sense, and a wrong one is told of once`() throws {

@@ -101,11 +101,11 @@ import Testing
         #expect(try Membership(path: path, own: own, isExpected: true).configuration.members.count == 2)
         for (what, bytes) in Self.damaged(whole) {
             File.write(bytes, to: path)
-            let error = #expect(throws: StoredProblem.self, "\(what)") { try Membership(path: path, own: own, isExpected: true) }
+            let error = #expect(throws: MembershipFileError.self, "\(what)") { try Membership(path: path, own: own, isExpected: true) }
             #expect(error?.description.contains("\(path), is damaged: ") == true, "\(what)")
         }
         unlink(path)
-        let error = #expect(throws: StoredProblem.self) { try Membership(path: path, own: own, isExpected: true) }
+        let error = #expect(throws: MembershipFileError.self) { try Membership(path: path, own: own, isExpected: true) }
         #expect(error?.description.contains("is damaged: it is gone.") == true && error?.description.contains("Copy the file from") == true)
         #expect(try !Membership(path: path, own: own).configuration.isKnown, "a new node has none")
         try TextFile.replace(path + ".wrong", with: "")

@@ -18,7 +18,7 @@ import Testing
         convenience init(_ keys: [ClusterKey], _ accepted: [ClusterKey]) throws {
             let asking = try TLSContext.toNodes(keys).transport()
             try self.init(
-                asking, try TLSContext.forComers(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), accepted).transport())
+                asking, try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), accepted).transport())
         }
 
         init(_ asking: any Transport, _ answering: any Transport) throws {
@@ -73,7 +73,7 @@ import Testing
     @Test func `a proxy that ends TLS and begins it again is a node to neither side`() throws {
         let towardsAsking = try Pair([Self.key], [])
         #expect(throws: TransportError("the other side does not know this cluster's secret")) { try towardsAsking.talk() }
-        let node = try TLSContext.forComers(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), [Self.key])
+        let node = try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), [Self.key])
         let towardsAnswering = try Pair(TLSContext.toServer().transport(), node.transport())
         try towardsAnswering.talk()
         #expect(towardsAnswering.answering.isReady && !towardsAnswering.answering.isNode)
@@ -109,7 +109,7 @@ import Testing
     }
 
     @Test func `a key that was offered and passed over makes no node of who then comes by something else`() throws {
-        let context = try TLSContext.forComers(nil, [Self.key])
+        let context = try TLSContext.forIncoming(nil, [Self.key])
         let transport = try #require(try context.transport() as? TLSTransport)
         for (identity, isNode) in [(Self.key.identity, true), (Array("a ticket of its own".utf8), false)] {
             var session: OpaquePointer?
@@ -122,11 +122,11 @@ import Testing
         let own = try TLSIdentity.make("anna", .authority)
         let names = try #require(try Certificate.all(in: own.certificates).first).names
         #expect(names.subject == names.issuer)
-        let tls = try DatabaseTLS(isBelieved: true)
+        let tls = try DatabaseTLS(isTrustedByServer: true)
         var server = ClientTLS(identity: tls.server)
         server.authorities = tls.authorities
-        let answering = try TLSContext.forComers(server, []).transport()
-        let agreement = TransportAgreement(version: "TLSv1.3", cipher: "TLS_AES_256_GCM_SHA384", certificate: names)
+        let answering = try TLSContext.forIncoming(server, []).transport()
+        let agreement = NegotiatedTLS(version: "TLSv1.3", cipher: "TLS_AES_256_GCM_SHA384", certificate: names)
         let pair = try Pair(tls.transport(like: agreement), answering)
         try pair.talk()
         #expect(answering.agreement?.certificate == names && answering.agreement?.cipher == agreement.cipher)

@@ -6,14 +6,14 @@ import Testing
 @Suite struct MessageTests {
     private static let name = TableName(database: "a`b", table: "t")
     private static let range = KeyRange(after: Key(["1", "6162"]), through: Key(["2", ""]))
-    private static let shape = TableShape(
+    private static let shape = TableSchema(
         kind: .table, definition: "CREATE TABLE …", engine: "InnoDB", isTransactional: true,
         columns: [
-            ColumnShape(name: "id", type: "int"), ColumnShape(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
-            ColumnShape(name: "f", type: "float"), ColumnShape(name: "e", type: "enum"),
+            ColumnSchema(name: "id", type: "int"), ColumnSchema(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
+            ColumnSchema(name: "f", type: "float"), ColumnSchema(name: "e", type: "enum"),
         ], index: "PRIMARY",
         key: [
-            ColumnShape(name: "id", type: "int"), ColumnShape(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
+            ColumnSchema(name: "id", type: "int"), ColumnSchema(name: "s", type: "varchar", characterSet: "utf8mb4", collation: "utf8mb4_bin"),
         ])
 
     @Test(arguments: [
@@ -38,8 +38,8 @@ import Testing
         #expect(VerifyReply(nil, sequence: 3).sequence == 3)
     }
 
-    @Test(arguments: [VerifyProblem.redefined("1412"), .passed, .behind("x"), .busy, .failed("y"), .lost("z")])
-    func `a problem is read as it was written`(problem: VerifyProblem) { #expect(VerifyProblem(problem.fields) == problem) }
+    @Test(arguments: [VerifyError.redefined("1412"), .passed, .behind("x"), .busy, .failed("y"), .lost("z")])
+    func `a problem is read as it was written`(problem: VerifyError) { #expect(VerifyError(problem.fields) == problem) }
 
     @Test func `statements name a range by its key`() throws {
         let sql = ChecksumSQL(Self.name, Self.shape)
@@ -61,18 +61,18 @@ import Testing
     }
 
     @Test func `definitions differ in words`() {
-        let column = ColumnShape(name: "id", type: "bigint")
-        let other = TableShape(kind: .table, definition: "x", columns: [column])
+        let column = ColumnSchema(name: "id", type: "bigint")
+        let other = TableSchema(kind: .table, definition: "x", columns: [column])
         #expect(Self.shape.difference(other) == "column id bigint here, id int on the master")
-        #expect(other.difference(TableShape(kind: .table, definition: "x", columns: [])) == "column id bigint is missing here")
+        #expect(other.difference(TableSchema(kind: .table, definition: "x", columns: [])) == "column id bigint is missing here")
         #expect(
-            TableShape(kind: .table, definition: "a\n  KEY b\n)").difference(TableShape(kind: .table, definition: "a\n  KEY c\n)"))
+            TableSchema(kind: .table, definition: "a\n  KEY b\n)").difference(TableSchema(kind: .table, definition: "a\n  KEY c\n)"))
                 == "its definition differs: KEY c here, KEY b on the master")
     }
 
     @Test func `the next AUTO_INCREMENT is no part of a definition`() {
         #expect(
-            DefinitionSQL.withoutCounter("CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB AUTO_INCREMENT=41 CHARSET=utf8mb4")
+            SchemaQueries.withoutAutoIncrement("CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB AUTO_INCREMENT=41 CHARSET=utf8mb4")
                 == "CREATE TABLE `t` (\n  `AUTO_INCREMENT=5 x` int\n) ENGINE=InnoDB CHARSET=utf8mb4")
     }
 }

@@ -28,7 +28,7 @@ private struct Tables {
                     Dictionary(
                         uniqueKeysWithValues: nodes.map { node in
                             let found = within(range, node)
-                            return (node, RangeSum(rows: found.count, sum: found.map { "\($0)=\($1)" }.joined(separator: ",")))
+                            return (node, RangeChecksum(rows: found.count, sum: found.map { "\($0)=\($1)" }.joined(separator: ",")))
                         }))
             case .list(let range, let most, let nodes):
                 listed += 1
@@ -44,7 +44,7 @@ private struct Tables {
 }
 
 private let nodes = [1, 2, 3].compactMap { NodeID(rawValue: $0) }
-private let key = [ColumnShape(name: "id", type: "int")]
+private let key = [ColumnSchema(name: "id", type: "int")]
 
 private func compared(_ tables: inout Tables, isKeyed: Bool = true) -> TableComparison {
     var comparison = TableComparison(reference: nodes[0], others: [nodes[1], nodes[2]], isKeyed: isKeyed)
@@ -67,7 +67,7 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
     @Test func `an empty table is compared as well`() {
         var tables = Tables(rows: [1: [:], 2: [:], 3: [7: "x"]])
         let comparison = compared(&tables)
-        #expect(comparison.findings[nodes[2]]?.words(key) == "1 row extra: (7) (by id)")
+        #expect(comparison.findings[nodes[2]]?.explanation(key) == "1 row extra: (7) (by id)")
         #expect(comparison.findings.count == 1)
     }
 
@@ -77,8 +77,8 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         tables.rows[2]?[9000] = nil
         tables.rows[3]?[14_998] = "more"
         let comparison = compared(&tables)
-        #expect(comparison.findings[nodes[1]]?.words(key) == "1 row changed: (6000); 1 row missing: (9000) (by id)")
-        #expect(comparison.findings[nodes[2]]?.words(key) == "1 row extra: (14998) (by id)")
+        #expect(comparison.findings[nodes[1]]?.explanation(key) == "1 row changed: (6000); 1 row missing: (9000) (by id)")
+        #expect(comparison.findings[nodes[2]]?.explanation(key) == "1 row extra: (14998) (by id)")
         #expect(comparison.rowsCompared == 5000)
         #expect(tables.listed == 3)
     }
@@ -87,7 +87,7 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         var tables = Tables(rows: [1: filled(10), 2: filled(10), 3: filled(3000)])
         let findings = compared(&tables).findings[nodes[2]]
         #expect(findings?.extra.count == 2990)
-        #expect(findings?.extra.keys.count == Findings.namedMax)
+        #expect(findings?.extra.keys.count == RowDifferences.namedMax)
         #expect(findings?.isCut == false)
     }
 
@@ -103,8 +103,8 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         var tables = Tables(rows: [1: filled(10), 2: filled(9), 3: filled(10)])
         tables.rows[3]?[0] = "other"
         let comparison = compared(&tables, isKeyed: false)
-        #expect(comparison.findings[nodes[1]]?.words([]) == "9 rows here, 10 on the master; no key tells which")
-        #expect(comparison.findings[nodes[2]]?.words([]) == "10 rows, as on the master, with other values; no key tells which")
+        #expect(comparison.findings[nodes[1]]?.explanation([]) == "9 rows here, 10 on the master; no usable key to identify them")
+        #expect(comparison.findings[nodes[2]]?.explanation([]) == "10 rows, as on the master, with other values; no usable key to identify them")
         #expect(tables.sums == 1)
     }
 
@@ -114,7 +114,7 @@ private func filled(_ count: Int) -> [Int: String] { Dictionary(uniqueKeysWithVa
         let end = Key(["9"])
         #expect(comparison.wasCut(at: end) == .sum(KeyRange(through: end), on: nodes))
         comparison.lost(nodes[1])
-        let sum = RangeSum(rows: 1000, sum: "1")
+        let sum = RangeChecksum(rows: 1000, sum: "1")
         #expect(comparison.summed([nodes[0]: sum, nodes[2]: sum]) == .cut(KeyRange(after: end), row: 1000, on: nodes[0]))
         comparison.lost(nodes[2])
         #expect(comparison.wasCut(at: nil) == .sum(KeyRange(after: end), on: [nodes[0]]))

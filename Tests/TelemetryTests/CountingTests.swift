@@ -9,7 +9,7 @@ import Testing
     }
 
     @Test func `a percentile is never too low, and at most 30 percent too high`() throws {
-        var durations = Durations()
+        var durations = LatencyHistogram()
         #expect(durations.percentile(50) == nil)
         for step in 1...100 { durations.add(microseconds: step * step * 37) }
         for percent in 1...100 {
@@ -19,7 +19,7 @@ import Testing
     }
 
     @Test func `a bucket holds all up to its bound`() {
-        var (durations, out) = (Durations(), Exposition())
+        var (durations, out) = (LatencyHistogram(), Exposition())
         for time in [2500, 2501, 2_000_000_000] { durations.add(microseconds: time) }
         out.histograms("t", "Times.", [("", durations)])
         for line in [#"{le="0.001"} 0"#, #"{le="0.0025"} 1"#, #"{le="100"} 2"#, #"{le="+Inf"} 3"#, "_sum 2000.005001", "_count 3"] {
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func `a timeline keeps an hour, each sample of its own two seconds`() {
-        var (timeline, all) = (Timeline(), StatementTally())
+        var (timeline, all) = (Timeline(), StatementCounters())
         for step in 1...2000 {
             all.add(run(step < 2000 ? 5000 : 100))
             timeline.add(all, sequence: UInt64(step * 3), lagMs: nil, nowMs: step * 2000, wallMs: step)

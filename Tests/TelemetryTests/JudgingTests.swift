@@ -10,7 +10,8 @@ import Testing
         let members = all.map { Member(id: $0, uuid: "\($0)", address: NodeAddress(host: "a", port: 1), kind: $1 == "voting" ? .witness : .voter) }
         let nodes = all.map { id, state in
             NodeStatus(
-                id: id, role: .slave, address: "a:1", state: state == "silent" ? .streaming : MemberState(name: state), received: .start, applied: .start, lagMs: 0,
+                id: id, role: .slave, address: "a:1", state: state == "silent" ? .streaming : MemberState(name: state), received: .start,
+                applied: .start, lagMs: 0,
                 lastSeenMs: state == "silent" ? 1001 : 0)
         }
         let configuration = Configuration(stamp: Configuration.unknown.stamp, members: members)
@@ -48,7 +49,7 @@ import Testing
     }
 
     @Test func `the time without writes begins when the master was lost`() {
-        var silent = MasterLoss(timeoutMs: 1000)
+        var silent = FailoverTimer(timeoutMs: 1000)
         #expect(silent.change(nowMs: 0) == nil)
         silent.heard(.max, nowMs: 100)
         var (killed, asked, unfit) = (silent, silent, silent)

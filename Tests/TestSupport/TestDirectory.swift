@@ -11,7 +11,7 @@ package final class TestDirectory: Sendable {
     /// It is removed with this object, or when the process ends.
     package init(removedAtExit: Bool = false) throws {
         var template = Array("\(Self.parent)/ddbnode-test-XXXXXX".utf8CString)
-        guard mkdtemp(&template) != nil else { throw TestServer.Failure(words: "mkdtemp: \(String(cString: strerror(errno)))") }
+        guard mkdtemp(&template) != nil else { throw TestServer.Failure(explanation: "mkdtemp: \(String(cString: strerror(errno)))") }
         path = template.withUnsafeBufferPointer { String(decoding: $0.dropLast().map { UInt8(bitPattern: $0) }, as: UTF8.self) }
         isLeftToExit = removedAtExit
         guard removedAtExit else { return }

@@ -1,7 +1,7 @@
 package import ClusterModel
-import LocalDatabase
 import EventLoop
 import Glibc
+import LocalDatabase
 package import MariaDBConnector
 package import MariaDBServer
 import Synchronization
@@ -37,7 +37,7 @@ package final class TestServer: Sendable {
         let directory = try TestDirectory()
         let template = try await Template.shared.path()
         let copied = ProcessFacts.shell("cp -a '\(template)/mariadb' '\(directory.path)/mariadb'")
-        guard copied.code == 0 else { throw Failure(words: copied.output) }
+        guard copied.code == 0 else { throw Failure(explanation: copied.output) }
         let server = TestServer(directory, options(directory.path, role, id, extra))
         _ = try await server.ready()
         return server
@@ -110,7 +110,9 @@ package final class TestServer: Sendable {
 
     /// The last transaction in its binlog.
     package func position() async throws -> Position {
-        guard let position = Position(list: try await sql("SELECT @@GLOBAL.gtid_binlog_pos").first ?? "") else { throw Failure(words: "no position") }
+        guard let position = Position(list: try await sql("SELECT @@GLOBAL.gtid_binlog_pos").first ?? "") else {
+            throw Failure(explanation: "no position")
+        }
         return position
     }
 
@@ -123,8 +125,8 @@ package final class TestServer: Sendable {
     }
 
     package struct Failure: Error, CustomStringConvertible {
-        let words: String
-        package var description: String { words }
+        let explanation: String
+        package var description: String { explanation }
     }
 }
 

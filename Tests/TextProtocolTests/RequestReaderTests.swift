@@ -1,3 +1,4 @@
+import AdminAPI
 import ClusterModel
 import Testing
 import TextProtocol
@@ -185,8 +186,8 @@ import TextProtocol
         #expect(reader.next() == nil)
         reader.append([1, 0x0A])
         #expect(reader.next() == nil)
-        #expect(reader.takeRest() == bytes(".ping\n") + [1, 0x0A])
-        #expect(reader.takeRest() == [])
+        #expect(reader.drainRemainingBytes() == bytes(".ping\n") + [1, 0x0A])
+        #expect(reader.drainRemainingBytes() == [])
         #expect(reader.ended() == nil)
     }
 

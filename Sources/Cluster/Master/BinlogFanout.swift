@@ -48,7 +48,7 @@ import ReplicationLog
     package func release(upTo position: Position) { stream?.release(upTo: position) }
 
     /// Releases the waiting commits and stops blocking new ones.
-    func letCommitsGo() {
+    func releaseAllCommits() {
         guard readsAlways, let stream else { return }
         stream.release(upTo: stream.last)
         let position = stream.last
@@ -109,7 +109,7 @@ import ReplicationLog
 
     /// Whether slaves may receive a transaction before it is durable here. This is safe with automatic elections: after a power failure
     /// here, a node that has the transaction is elected.
-    private var readsAhead: Bool { holdsCommits && context.electsByItself }
+    private var readsAhead: Bool { holdsCommits && context.hasAutomaticFailover }
 
     private func take(_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool {
         ring.append(frame, last: last, isOpen: isOpen)

@@ -30,7 +30,7 @@ import Telemetry
     /// The grace period before a lost quorum is reported.
     private static let lossGraceMs = 1000
 
-    private unowned let host: any LeadingHost
+    private unowned let host: any MasterDelegate
     private var context: NodeContext { host.context }
     private let fanout: BinlogFanout
     package private(set) var tracker: QuorumTracker
@@ -55,7 +55,7 @@ import Telemetry
     package var counted: (@LoopActor () -> Void)?
 
     /// - Parameter marker: the epoch's first log entry, if the epoch began with one.
-    package init(_ host: any LeadingHost, _ fanout: BinlogFanout, marker: GTID?) {
+    package init(_ host: any MasterDelegate, _ fanout: BinlogFanout, marker: GTID?) {
         self.host = host
         self.fanout = fanout
         let own = host.context.id
@@ -85,7 +85,7 @@ import Telemetry
     package var trackedWatermark: Position { tracker.watermark }
     var ownDurable: Position { tracker.position(of: context.id) }
     package func position(of node: NodeID) -> Position { tracker.position(of: node) }
-    var commitment: Commitment { isWanted ? .upTo(tracker.watermark) : .all }
+    var commitment: CommitLimit { isWanted ? .upTo(tracker.watermark) : .all }
 
     // MARK: The database
 
@@ -118,7 +118,7 @@ import Telemetry
     }
 
     /// A message explaining why serving or committing is blocked on the slaves, or nil if it is not.
-    var waitingWords: String? {
+    var blockedMessage: String? {
         if let gap = fanout.gap {
             return "Writes are blocked permanently on this master: \(gap), because a client set gtid_seq_no, and no other node accepts the gap. "
                 + "Kill this node, run .promote on another one, and restart this one: it rolls back the writes that were never acknowledged."
@@ -197,7 +197,7 @@ import Telemetry
 
     /// Configures the database again after an external change to its semi-sync or binlog settings. The binlog is read over a new
     /// connection, because the server may no longer accept acknowledgements on the old one.
-    package func setUpAgain() {
+    package func reconfigureDatabase() {
         switch state {
         case .arming: return
         case .open, .afterCommit: fanout.readAgain()
@@ -212,7 +212,7 @@ import Telemetry
     private func openUp() {
         context.applied.limit = nil
         // Release the waiting commits before disabling semi-sync. Otherwise the database would commit transactions that were never counted.
-        fanout.letCommitsGo()
+        fanout.releaseAllCommits()
         (state, lostSinceMs, isLossReported, waiting) = (.open, nil, false, [])
         // The slaves stop waiting for the commit position too, and are notified immediately if that changes again.
         moved?()
@@ -279,11 +279,12 @@ import Telemetry
         guard isQuorumLost else { return nil }
         return ReplyError(
             .noQuorum,
-            "a write must be on \(copies) nodes and too few are within reach, so this was not run; .nodes shows which are away\(host.readsWords)")
+            "a write must be on \(copies) nodes and too few are within reach, so this was not run; .nodes shows which are away\(host.readAvailabilityHint)"
+        )
     }
 
     /// The gate's state as `.status` shows it.
-    package var words: String {
+    package var explanation: String {
         switch state {
         case .open: "open: commits wait for no slave"
         case .arming: "closed: the database is being set up"

@@ -21,7 +21,7 @@ import PeerTransport
 
     package init(_ master: MasterRole) { self.master = master }
 
-    private var host: any LeadingHost { master.host }
+    private var host: any MasterDelegate { master.host }
 
     private var context: NodeContext { master.context }
     private var configuration: Configuration { master.membershipDriver.configuration }
@@ -36,7 +36,7 @@ import PeerTransport
     }
 
     /// The in-sync set as `.status` shows it.
-    package var words: String {
+    package var explanation: String {
         guard let counted else { return "-" }
         let list = counted.map { "\($0)" }.joined(separator: ",")
         guard let pending = machine?.pending else { return list }
@@ -75,7 +75,7 @@ import PeerTransport
         machine?.witnessLeft()
         guard machine?.mayEnd(installedBy: master.membershipDriver.installedBy) ?? false else { return }
         machine = nil
-        master.membershipDriver.olderListsElectNobody()
+        master.membershipDriver.oldListsCannotElect()
         master.configureGate()
     }
 

@@ -19,24 +19,24 @@ import SystemIO
     private static let linksMax = 256
     private static let roundsMax = 256
 
-    package unowned let host: any LeadingHost
+    package unowned let host: any MasterDelegate
     package var context: NodeContext { host.context }
     package let epoch: Epoch
-    package private(set) var slaves: [SlaveConnection] = []
+    package private(set) var slaves: [SenderDriver] = []
     let fanout: BinlogFanout
     package let gate: CommitGate
     let membershipDriver: MembershipDriver
-    package let rounds: ReadRounds
+    package let rounds: ReadIndexRounds
     package private(set) lazy var inSync = InSyncTracker(self)
     package private(set) var takeover: TakeoverDriver?
-    var forcedLead = ForcedLead()
+    var forcedLead = ForcedLeadership()
     /// The journal, which holds the log until the database has applied all of it.
     package var journal: Journal? { takeover?.replica.journal }
     /// The journal after the takeover, kept while slow slaves still read it.
     private var oldJournal: Journal?
     /// The writers of this master's log, or nil until they are known.
     package private(set) var history: LogHistory?
-    private lazy var news = CommitmentNews(context.loop) { [unowned self] in broadcastCommitment() }
+    private lazy var news = CommitIndexBroadcaster(context.loop) { [unowned self] in broadcastCommitment() }
     /// The loop time at which each disconnected member was last heard from.
     private(set) var lastHeardMs: [NodeID: Int] = [:]
     package var lag = LagTracker()
@@ -52,7 +52,7 @@ import SystemIO
     /// - Parameter replica: the replica to take over if this node was elected, or nil if the database is already a master's.
     ///
     /// Returns nil if the epoch numbers are exhausted.
-    package init?(_ host: any LeadingHost, epoch: Epoch, takingOver replica: Replica?) {
+    package init?(_ host: any MasterDelegate, epoch: Epoch, takingOver replica: Replica?) {
         self.host = host
         let context = host.context
         self.epoch = epoch
@@ -61,7 +61,7 @@ import SystemIO
         if replica != nil, begun == nil { return nil }
         gate = CommitGate(host, fanout, marker: begun?.0.marker)
         membershipDriver = MembershipDriver(host, gate)
-        rounds = ReadRounds(context.loop) { context.settings.replication.ackTimeoutMs }
+        rounds = ReadIndexRounds(context.loop) { context.settings.replication.ackTimeoutMs }
         poll = PositionPoll(context.database, as: .master, idleMs: min(500, context.settings.replication.heartbeatMs))
         if let replica, let (machine, actions) = begun {
             takeover = TakeoverDriver(self, machine, actions, replica)
@@ -94,9 +94,9 @@ import SystemIO
     package var role: Role { takeover == nil ? .master : .slave }
 
     /// The replica of a takeover in progress, if the takeover has not reconfigured the database yet.
-    package var untouchedReplica: Replica? { takeover.flatMap { $0.isUntouched ? $0.replica : nil } }
+    package var untouchedReplica: Replica? { takeover.flatMap { $0.isStillSlave ? $0.replica : nil } }
     /// The replica of a takeover in progress, if the takeover has begun to reconfigure the database.
-    package var touchedReplica: Replica? { takeover.flatMap { $0.isUntouched ? nil : $0.replica } }
+    package var touchedReplica: Replica? { takeover.flatMap { $0.isStillSlave ? nil : $0.replica } }
 
     /// The other members that hold the log or are about to.
     var dataNodes: [Member] { membershipDriver.others.filter { $0.kind != .witness } }
@@ -148,7 +148,7 @@ import SystemIO
 
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
         if let takeover { return takeover.replica.databaseIsUp(done) }
-        do throws(SystemError) { try context.directory.keepWrote() } catch { return done("\(error)") }
+        do throws(SystemError) { try context.directory.storeWrote() } catch { return done("\(error)") }
         context.database.readPositions { [weak self] result in
             guard let self else { return }
             switch result {
@@ -185,11 +185,15 @@ import SystemIO
         gate.databaseIsDown()
         takeover?.replica.databaseIsDown()
         // Resign if another node can take over, because failover is faster than crash recovery.
-        if let takeover, !takeover.isUntouched { takeover.databaseFailed() } else if context.electsByItself { host.elections.resign(.databaseFailed) }
+        if let takeover, !takeover.isStillSlave {
+            takeover.databaseFailed()
+        } else if context.hasAutomaticFailover {
+            host.elections.resign(.databaseFailed)
+        }
     }
 
     package func databaseFailed(_ why: String) -> Bool {
-        guard context.electsByItself else { return false }
+        guard context.hasAutomaticFailover else { return false }
         context.log.error("the database does not start", ["why": why])
         takeover?.databaseFailed(why)
         return true
@@ -209,9 +213,10 @@ import SystemIO
             return channel.closeWhenSent()
         }
         do {
-            let slave = try SlaveConnection(self, channel)
+            let slave = try SenderDriver(self, channel)
             slaves.append(slave)
-            host.unproven.enter(slave, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak slave] _ in
+            host.unauthenticated.enter(slave, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedMax) {
+                [weak slave] _ in
                 slave?.close("it did not authenticate in time")
             }
             channel.handOver(to: slave)
@@ -241,8 +246,8 @@ import SystemIO
         membershipDriver.whenSettled { done($0 ? .success(found) : .failure(MembershipDriver.unsettled(id))) }
     }
 
-    package func ended(_ slave: SlaveConnection) {
-        host.unproven.leave(slave)
+    package func ended(_ slave: SenderDriver) {
+        host.unauthenticated.leave(slave)
         slaves.removeAll { $0 === slave }
         let now = EventLoop.nowMs()
         if let member = slave.member { lastHeardMs[member.id] = max(lastHeardMs[member.id] ?? .min, now - slave.lastSeenMs(nowMs: now)) }
@@ -271,7 +276,7 @@ import SystemIO
         let profile = NodeProfile(layout: context.layout, problem: host.clusterProblem, clusterVersion: clusterVersion)
         for slave in slaves { slave.tell(profile) }
         sendHeartbeats()
-        lookAfterAbsent()
+        checkAbsentMembers()
         host.snapshots.tick()
         if role == .master { context.replicationLog.purge.tick() }
         retireJournal()
@@ -303,7 +308,7 @@ import SystemIO
     package var stalenessMs: Int? { takeover == nil ? 0 : nil }
 
     /// Handles a slave's progress report. `before` is its previous report.
-    package func progressed(_ slave: SlaveConnection, since before: Frame.Ack) {
+    package func progressed(_ slave: SenderDriver, since before: Frame.Ack) {
         guard let member = slave.member, context.membership.list.holds(member) else { return }
         // A slave that is taking a snapshot also counts as following this master.
         if slave.ack.heartbeat != before.heartbeat {
@@ -323,7 +328,7 @@ import SystemIO
     }
 
     /// Counts the acknowledgement of a slave whose log is known to be a prefix of this master's.
-    package func matched(_ slave: SlaveConnection, _ id: NodeID) {
+    package func matched(_ slave: SenderDriver, _ id: NodeID) {
         received[id] = slave.ack.received
         // This slave may restore the quorum. Recount now instead of refusing writes until the next heartbeat.
         if gate.isQuorumLost { countReachable() }

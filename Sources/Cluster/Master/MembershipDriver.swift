@@ -11,7 +11,7 @@ package import SystemIO
 
 /// The master's side of membership: performs the actions of `MemberChanges` and distributes the member list.
 @LoopActor package final class MembershipDriver {
-    private unowned let host: any LeadingHost
+    private unowned let host: any MasterDelegate
     private var context: NodeContext { host.context }
     private unowned let gate: CommitGate
     /// Nil until this master has stored its own list, which includes itself. No node is admitted before that.
@@ -34,7 +34,7 @@ package import SystemIO
         case notStored(SystemError)
     }
 
-    package init(_ host: any LeadingHost, _ gate: CommitGate) {
+    package init(_ host: any MasterDelegate, _ gate: CommitGate) {
         self.host = host
         self.gate = gate
     }
@@ -109,9 +109,9 @@ package import SystemIO
 
     /// Admits a node under its previous ID, its requested ID or the next free one. The ID is durable on return.
     package func admit(_ hello: Frame.Hello) throws(Problem) -> Member {
-        let applicant = Applicant(uuid: hello.uuid, wanted: NodeID(rawValue: hello.id), address: hello.address, isWitness: hello.isWitness)
+        let applicant = JoinRequest(uuid: hello.uuid, wanted: NodeID(rawValue: hello.id), address: hello.address, isWitness: hello.isWitness)
         let member = try change { changes, facts throws(MembershipRefusal) in try changes.admit(applicant, facts) }
-        guard changes?.mayTellID(to: applicant) ?? false else { throw .refused(.notYet(.notInstalled)) }
+        guard changes?.maySendID(to: applicant) ?? false else { throw .refused(.notYet(.notInstalled)) }
         return member
     }
 
@@ -124,11 +124,11 @@ package import SystemIO
         } catch .refused(.tooFewLeft(let away)) {
             throw ReplyError(.notReady, "node \(id) can't be removed: \(MembershipRefusal.tooFewLeft(away: away).why)")
         } catch .refused(.notYet(.witnessCounts)) {
-            throw ReplyError(.notReady, "node \(id) can't be removed: \(Reconfiguration.Refusal.witnessCounts.words)")
+            throw ReplyError(.notReady, "node \(id) can't be removed: \(Reconfiguration.Refusal.witnessCounts.explanation)")
         } catch .refused(.unknownNode) {
             throw ReplyError(.unknownNode, "no node \(id) that could be removed; .nodes lists the slaves")
         } catch {
-            throw ReplyError(.notReady, "the list of members can't be changed yet (\(error.words)), so nothing was changed; try again shortly")
+            throw ReplyError(.notReady, "the list of members can't be changed yet (\(error.explanation)), so nothing was changed; try again shortly")
         }
     }
 
@@ -145,7 +145,7 @@ package import SystemIO
                 "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(configuration.holders.count)"])
         } catch {
             // The promotion is retried at the node's next progress report.
-            let why = error.words
+            let why = error.explanation
             if why != lastRefusal { context.log.info("a node can't vote yet", ["node": "\(id)", "why": why]) }
             lastRefusal = why
         }
@@ -171,7 +171,7 @@ package import SystemIO
         do throws(SystemError) { try keep() } catch {
             context.log.error("the list of members could not be stored", ["error": "\(error)"])
             // Resign, because another node may be able to store the list.
-            if context.electsByItself {
+            if context.hasAutomaticFailover {
                 end()
                 host.elections.resign(.stopping)
             }
@@ -183,11 +183,11 @@ package import SystemIO
     package var copies: Int { changes?.copies(context.electionRules) ?? context.electionRules.copies(max(1, configuration.holders.count)) }
 
     /// Records that a node with only an older list can no longer be elected.
-    func olderListsElectNobody() {
-        changes?.olderListsElectNobody()
+    func oldListsCannotElect() {
+        changes?.oldListsCannotElect()
         do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch {
             context.log.warning(
-                "could not store that older member lists can no longer elect a master; retrying at the next change", ["why": error.words])
+                "could not store that older member lists can no longer elect a master; retrying at the next change", ["why": error.explanation])
         }
     }
 
@@ -196,14 +196,14 @@ package import SystemIO
         guard let stamp = ConfigurationStamp(text: stamp), let before = changes?.othersMayElect else { return false }
         changes?.installed(by: id, stamp)
         // This may have been the last node that could have elected another master under an older list.
-        guard before, !context.electsByItself else { return false }
+        guard before, !context.hasAutomaticFailover else { return false }
         do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch { return false }
         return changes?.othersMayElect == false
     }
 }
 
 extension MembershipDriver.Problem {
-    package var words: String {
+    package var explanation: String {
         switch self {
         case .refused(let refusal): refusal.why
         case .notLeading: "this node is not master yet, or is no longer master"
@@ -214,10 +214,10 @@ extension MembershipDriver.Problem {
     /// Returns the refusal to send to the joining node.
     package func told(to hello: Frame.Hello) -> LinkRefusal {
         switch self {
-        case .refused(let refusal) where refusal.isRemoval: LinkRefusal(.removed, refusal.words(isWitness: hello.isWitness))
-        case .refused(let refusal): LinkRefusal(refusal.isTemporary ? .notYet : .idTaken, refusal.words(isWitness: hello.isWitness))
-        case .notLeading: LinkRefusal(.notYet, words)
-        case .notStored: LinkRefusal(.idTaken, "the master could not store the new member: \(words)")
+        case .refused(let refusal) where refusal.isRemoval: LinkRefusal(.removed, refusal.explanation(isWitness: hello.isWitness))
+        case .refused(let refusal): LinkRefusal(refusal.isTemporary ? .notYet : .idTaken, refusal.explanation(isWitness: hello.isWitness))
+        case .notLeading: LinkRefusal(.notYet, explanation)
+        case .notStored: LinkRefusal(.idTaken, "the master could not store the new member: \(explanation)")
         }
     }
 }

@@ -12,7 +12,7 @@ package import ReplicationLog
 @LoopActor package final class SlaveFeed {
     private let context: NodeContext
     private let fanout: BinlogFanout
-    private let flow: LogFlow
+    private let flow: LogFlowControl
     private let serverID: UInt32
     private var own: (any LogStream)?
     /// The journal to ship from until the database serves.
@@ -36,7 +36,9 @@ package import ReplicationLog
     ///   - position: the last position that both logs share.
     ///   - serverID: the slave's server ID.
     ///   - journal: the source of the log until `journalIsWhole()`, or nil if the log is in the binlog.
-    package init(_ context: NodeContext, _ fanout: BinlogFanout, _ flow: LogFlow, after position: Position, serverID: UInt32, journal: Journal?) {
+    package init(
+        _ context: NodeContext, _ fanout: BinlogFanout, _ flow: LogFlowControl, after position: Position, serverID: UInt32, journal: Journal?
+    ) {
         self.context = context
         self.fanout = fanout
         self.flow = flow

@@ -27,7 +27,7 @@ import SystemIO
     private static let fitnessCheckMs = 500
 
     package var marker: GTID { machine.marker }
-    package var isUntouched: Bool { machine.isUntouched }
+    package var isStillSlave: Bool { machine.isStillSlave }
 
     package init(_ master: MasterRole, _ machine: Takeover, _ begun: [Takeover.Action], _ replica: Replica) {
         self.master = master
@@ -36,7 +36,7 @@ import SystemIO
         self.replica = replica
     }
 
-    private var host: any LeadingHost { master.host }
+    private var host: any MasterDelegate { master.host }
 
     private var context: NodeContext { master.context }
     private var journal: Journal { replica.journal }
@@ -75,7 +75,7 @@ import SystemIO
     private func scheduleFitnessCheck() {
         context.loop.after(milliseconds: Self.fitnessCheckMs) { [weak self] in
             guard let self, !self.isOver else { return }
-            if self.cause != nil { self.host.lookAtFitness() }
+            if self.cause != nil { self.host.checkMasterFitness() }
             self.scheduleFitnessCheck()
         }
     }
@@ -138,7 +138,7 @@ import SystemIO
         replica.release { [weak self] problem in
             guard let self, !self.isOver else { return }
             if let problem { return self.failed(problem) }
-            do throws(SystemError) { try self.context.directory.keepWrote() } catch { return self.failed("\(error)") }
+            do throws(SystemError) { try self.context.directory.storeWrote() } catch { return self.failed("\(error)") }
             self.context.neverRestartDatabase()
             self.context.database.setServerID(server, endsRootSessions: true) { [weak self] result in
                 guard let self, !self.isOver else { return }

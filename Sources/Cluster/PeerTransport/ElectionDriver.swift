@@ -11,11 +11,11 @@ import SystemIO
 package import Telemetry
 
 /// What an election asks of its node, and has it do.
-@LoopActor package protocol ElectionHost: AnyObject {
+@LoopActor package protocol ElectionDelegate: AnyObject {
     /// What of this node counts; nil while its log is not known.
-    var standing: Standing? { get }
+    var standing: VoterState? { get }
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
-    func standing(isAsked: Bool) -> Standing?
+    func standing(isAsked: Bool) -> VoterState?
     /// That epoch is on disk.
     func began(_ epoch: Epoch)
     /// This node won that epoch.
@@ -23,7 +23,7 @@ package import Telemetry
     /// It follows that one; nil: nobody is known to lead.
     func follow(_ leader: NodeID?, _ epoch: Epoch)
     /// It led, and does no more.
-    func stopLeading(_ epoch: Epoch, _ why: StepDown)
+    func stopLeading(_ epoch: Epoch, _ why: StepDownReason)
     /// Another node's list of the members.
     func install(members text: String)
     /// A witness has it kept who is in sync; what is on disk after that, or nil where nothing could be stored.
@@ -33,23 +33,23 @@ package import Telemetry
 /// This node's part in finding a leader: feeds the election, does what it says, talks to the others.
 @LoopActor package final class ElectionDriver {
     private let context: NodeContext
-    private unowned let host: any ElectionHost
+    private unowned let host: any ElectionDelegate
     private var election: Election
-    private var lines: [NodeID: PeerLine] = [:]
+    private var lines: [NodeID: PeerClient] = [:]
     private var places = MemberAddresses()
     private var timer: TimerID?
     private var lastHeardMs = 0
     /// When this node last followed or was a leader; nil: not since it started.
     private var ledMs: Int?
-    package private(set) var loss: MasterLoss
+    package private(set) var loss: FailoverTimer
     private var isStopped = false
     /// The disk holds what this node must remember. While it does not, nothing is promised to anybody.
     private var isStored: Bool { context.directory.state.hardState == election.hardState }
 
-    package init(_ context: NodeContext, for host: any ElectionHost, seed: UInt64) {
+    package init(_ context: NodeContext, for host: any ElectionDelegate, seed: UInt64) {
         self.context = context
         self.host = host
-        loss = MasterLoss(timeoutMs: context.settings.failover.electionTimeoutMs)
+        loss = FailoverTimer(timeoutMs: context.settings.failover.electionTimeoutMs)
         election = Election(
             own: context.id, hardState: context.directory.state.hardState, electionTimeoutMs: context.settings.failover.electionTimeoutMs, seed: seed,
             nowMs: EventLoop.nowMs())
@@ -106,7 +106,7 @@ package import Telemetry
     package func heard(from id: NodeID, sentMs: Int) { election.heard(from: id, sentMs: sentMs) }
 
     package func saw(_ epoch: Epoch) { perform(election.saw(epoch, nowMs: EventLoop.nowMs())) }
-    package func resign(_ why: StepDown) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
+    package func resign(_ why: StepDownReason) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
 
     /// See `ElectionRequest.handsOver`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
@@ -128,7 +128,7 @@ package import Telemetry
         defer { schedule() }
         guard let standing = host.standing, mayPromise() else { return }
         // A leader that nobody would follow in office stays: reads and writes have their own conditions.
-        if election.isLeader, !context.electsByItself { return }
+        if election.isLeader, !context.hasAutomaticFailover { return }
         perform(election.ticked(nowMs: EventLoop.nowMs(), standing: standing))
     }
 
@@ -217,13 +217,13 @@ package import Telemetry
         }
     }
 
-    private func line(to id: NodeID) -> PeerLine? {
+    private func line(to id: NodeID) -> PeerClient? {
         guard let member = context.membership.configuration.member(id), id != context.id, !isStopped else { return nil }
         let place = places.next(member)
         let address = place.description
         if let line = lines[id], line.address == address { return line }
         lines[id]?.close()
-        let line = PeerLine(context, id, address) { [weak self] in self?.places.learned(member, at: place) }
+        let line = PeerClient(context, id, address) { [weak self] in self?.places.learned(member, at: place) }
         lines[id] = line
         return line
     }
@@ -255,7 +255,7 @@ package import Telemetry
 
     /// An operator made another node master without this one and others. These have a master, or had one a moment ago and choose the next.
     private var goesOnWithoutForced: Bool {
-        guard context.electsByItself, !context.membership.list.isForced else { return false }
+        guard context.hasAutomaticFailover, !context.membership.list.isForced else { return false }
         return leader != nil || ledMs.map { EventLoop.nowMs() - $0 < 5 * electionTimeoutMs } ?? false
     }
 
@@ -289,7 +289,7 @@ package import Telemetry
             return []
         case .leads(let epoch, let byForce):
             if byForce, leader != id, goesOnWithoutForced { return [] }
-            // Whether the master by force gives way to them shows when they lead for a while: see `ForcedLead`. Until then they need not know of it.
+            // Whether the master by force gives way to them shows when they lead for a while: see `ForcedLeadership`. Until then they need not know of it.
             if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isForced { return [] }
             if epoch >= election.epoch { perform(election.heardLeader(id, epoch: epoch, nowMs: now)) }
             return [.epoch(election.epoch)]
@@ -301,7 +301,7 @@ package import Telemetry
             return [.epoch(election.epoch)] + (host.keep(record).map { [.record($0)] } ?? [])
         case .standing:
             // Who asks may be where nobody looks for it, and not know where the others are.
-            let standing = PeerStanding(
+            let standing = PeerStatus(
                 id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, host.standing)
             return [.standing(standing), .members(context.membership.text)]
         }

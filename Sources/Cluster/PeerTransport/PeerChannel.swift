@@ -14,7 +14,7 @@ package import Replication
         case ready
         /// What answers the last `ask`.
         case answered(Frame)
-        case snapshot(PeerAsker.SnapshotStep)
+        case snapshot(RPCClientMachine.SnapshotStep)
         /// It is over, and why; told once, but not after `close()`.
         case ended(LinkRefusal)
     }
@@ -24,7 +24,7 @@ package import Replication
     private var event: (@LoopActor (Event) -> Void)?
     private var dialer: Dialer?
     private var channel: Channel?
-    private var link: PeerAsker
+    private var link: RPCClientMachine
     private var frames = FrameReader()
     package private(set) var lastHeardMs = EventLoop.nowMs()
     package var isConnected: Bool { channel != nil }
@@ -34,7 +34,7 @@ package import Replication
         didSet {
             guard isPaused != oldValue else { return }
             if isPaused { channel?.pauseReading() } else { channel?.resumeReading() }
-            if !isPaused { takeFrames() }
+            if !isPaused { processFrames() }
         }
     }
 
@@ -49,7 +49,7 @@ package import Replication
         let hello = Frame.Hello(
             cluster: context.settings.cluster.name, uuid: context.directory.state.uuid, id: context.id.rawValue, address: context.address,
             nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [])
-        link = PeerAsker(context.linkIdentity(to: address.description), wanted: id, uuid: context.membership.uuids[id], hello: hello)
+        link = RPCClientMachine(context.linkIdentity(to: address.description), wanted: id, uuid: context.membership.uuids[id], hello: hello)
         dialer = Dialer(context.loop, for: self, host: address.host, port: address.port, timeoutMs: connectMs) { this, result in
             this.dialer = nil
             do { try this.connected(try result.get()) } catch { this.end("it can't be reached: \(error)") }
@@ -69,15 +69,15 @@ package import Replication
     /// Once it is ready, and the answer to what was asked before is here.
     package func ask(_ request: PeerRequest) { perform(link.ask(request.fields)) }
 
-    package func wantSnapshot(_ kind: SnapshotKind) { perform(link.wantSnapshot(kind)) }
+    package func requestSnapshot(_ kind: SnapshotKind) { perform(link.requestSnapshot(kind)) }
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
         lastHeardMs = EventLoop.nowMs()
         frames.append(bytes)
-        takeFrames()
+        processFrames()
     }
 
-    private func takeFrames() {
+    private func processFrames() {
         do throws(LinkRefusal) {
             while !isPaused, channel?.isOpen == true, let frame = try frames.next() { perform(link.received(frame)) }
         } catch {
@@ -85,7 +85,7 @@ package import Replication
         }
     }
 
-    private func perform(_ actions: [PeerAsker.Action]) {
+    private func perform(_ actions: [RPCClientMachine.Action]) {
         for action in actions {
             switch action {
             case .send(let frame): channel?.write { frame.encode(into: &$0) }
@@ -97,7 +97,7 @@ package import Replication
         }
     }
 
-    private func end(_ words: String) { end(LinkRefusal(.silent, words)) }
+    private func end(_ explanation: String) { end(LinkRefusal(.silent, explanation)) }
 
     private func end(_ refusal: LinkRefusal) {
         let event = self.event

@@ -38,7 +38,7 @@ package enum Frame: Equatable, Sendable {
     /// Master to slave: the response to `readIndex`, or the reason that it was refused.
     case readAnswer(UInt64, Position, refusal: String)
     /// Master to slave: the commit position advanced, so more may be applied.
-    case committed(Commitment)
+    case committed(CommitLimit)
     /// Between peers: requests a full copy of the database, of the given kind.
     case snapshotWanted(SnapshotKind)
     /// The number of requests queued ahead of this snapshot request. Sent repeatedly as a keepalive.
@@ -139,14 +139,14 @@ package enum Frame: Equatable, Sendable {
 
     package struct Heartbeat: Equatable, Sendable {
         package var position: Position
-        package var committed: Commitment
+        package var committed: CommitLimit
         /// The heartbeat's sequence number. An ack reports the last one received.
         package var number: UInt64
         /// The master's clock, in milliseconds since 1970. Only differences are meaningful.
         package var clockMs: UInt64
         package var nodes: [NodeStatus]
 
-        package init(position: Position, committed: Commitment, number: UInt64, clockMs: UInt64, nodes: [NodeStatus]) {
+        package init(position: Position, committed: CommitLimit, number: UInt64, clockMs: UInt64, nodes: [NodeStatus]) {
             self.position = position
             self.number = number
             self.committed = committed
@@ -168,7 +168,7 @@ package enum Frame: Equatable, Sendable {
         package var heartbeat: UInt64
         /// Identifies the member list that the slave has stored.
         package var members: String
-        /// The total bytes of events frames that the slave has consumed on this link, for flow control. See `FlightWindow`.
+        /// The total bytes of events frames that the slave has consumed on this link, for flow control. See `FlowControlWindow`.
         package var taken: UInt64
 
         package init(
@@ -220,7 +220,7 @@ package struct LinkRefusal: Error, Equatable, Sendable {
 
     package let reason: Reason
     /// The message for the operator.
-    package let words: String
+    package let explanation: String
     /// For `notMaster`, the master's address as `host:port` if it is known. Otherwise empty.
     package let master: String
 
@@ -229,9 +229,9 @@ package struct LinkRefusal: Error, Equatable, Sendable {
         .secretMissing,
         "this cluster requires TLS and the cluster secret; a ddbnode build older than 0543cd3 has no TLS: stop all nodes to upgrade it")
 
-    package init(_ reason: Reason, _ words: String, master: String = "") {
+    package init(_ reason: Reason, _ explanation: String, master: String = "") {
         self.reason = reason
-        self.words = words
+        self.explanation = explanation
         self.master = master
     }
 }

@@ -13,7 +13,7 @@ import StatementGate
         case stopped
         case running
         /// MariaDB's replica threads stopped. They are restarted at each check.
-        case failed(ApplyTrouble)
+        case failed(ApplyFailure)
     }
 
     private static let watchMs = 1000
@@ -24,15 +24,15 @@ import StatementGate
     private let log: NodeLog
     private var timer: TimerID?
     package private(set) var state = State.stopped
-    private var looks = ApplyWatch()
+    private var looks = ApplyMonitor()
     /// Called after each check with the reason the database is not applying, or nil if it is.
-    package var looked: (@LoopActor (ApplyTrouble?) -> Void)?
+    package var looked: (@LoopActor (ApplyFailure?) -> Void)?
     private var isUp = false
     /// Set if crash recovery finished a DDL statement without recording its GTID. The first transaction after this position may already be
     /// applied.
     private var doubtfulAfter: Position?
     private let applied: AppliedPosition
-    let missingRows: MissingRows
+    let missingRows: MemoryTableErrorSkipper
     /// Whether a backup tool is copying the database. It stops the applier threads, and its position is valid only while they stay stopped.
     var isCopied = false {
         // The tool restarts the threads itself, unless it was aborted.
@@ -47,7 +47,7 @@ import StatementGate
 
     package init(_ loop: EventLoop, _ database: LocalDatabase, _ log: NodeLog) {
         (self.loop, self.database, applied, self.log) = (loop, database, database.applied, log)
-        missingRows = MissingRows(database.replica, log)
+        missingRows = MemoryTableErrorSkipper(database.replica, log)
     }
 
     /// The database's positions: what its tables contain, and how much of the master's log its binlog contains.
@@ -118,8 +118,9 @@ import StatementGate
 
     private func saw(_ status: ReplicaAdmin.Status, at applied: Position) {
         let error = status.errorNumber
-        let look = ApplyWatch.Look(
-            applies: status.isApplying, receives: status.isReceiving, error: error, words: ServerMessage.withoutValues(status.errorMessage ?? ""),
+        let look = ApplyMonitor.ReplicaThreadStatus(
+            applies: status.isApplying, receives: status.isReceiving, error: error,
+            explanation: ServerMessageRedactor.withoutValues(status.errorMessage ?? ""),
             applied: applied)
         // The backup tool has stopped the threads to copy the database.
         if isCopied, status.errorMessage == nil, !look.applies || !look.receives { return watchLater() }
@@ -131,7 +132,7 @@ import StatementGate
             return watchLater()
         }
         if !isCopied, skipIfAlreadyApplied(error) { return }
-        missingRows.stopped(error, trouble.words) { [weak self] isPassedOver in
+        missingRows.stopped(error, trouble.explanation) { [weak self] isPassedOver in
             guard let self, self.isUp else { return }
             guard isPassedOver else { return self.failed(trouble) }
             self.database.replica.resume()
@@ -139,10 +140,10 @@ import StatementGate
         }
     }
 
-    private func failed(_ trouble: ApplyTrouble) {
+    private func failed(_ trouble: ApplyFailure) {
         if state != .failed(trouble) {
             let event = trouble.isLasting ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
-            log.error(event, ["after": "\(trouble.after)", "error_number": "\(trouble.error)", "error": trouble.words])
+            log.error(event, ["after": "\(trouble.after)", "error_number": "\(trouble.error)", "error": trouble.explanation])
             if trouble.isLasting { AuditLog.node.add(event, [("after", "\(trouble.after)"), ("error_number", "\(trouble.error)")]) }
         }
         state = .failed(trouble)

@@ -6,7 +6,7 @@ package import ReplicationLog
 /// Briefly pauses a slave's database at one position for a consistent read view, by capping what the local binlog server sends.
 ///
 /// The slave keeps receiving and acknowledging, so the master's commits are not delayed. The cap expires automatically.
-@LoopActor package final class ApplyHold: PositionHold {
+@LoopActor package final class ApplyHold: ApplyPause {
     private let loop: EventLoop
     private let relay: LocalBinlogServer
     private let journal: Journal

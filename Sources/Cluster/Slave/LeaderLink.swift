@@ -20,7 +20,7 @@ import SystemIO
     /// Called when the leader has admitted this node. The link then waits for `resume` or `watch`.
     func joined()
     /// Handles an action from the link, after the link's own handling of it.
-    func perform(_ action: SlaveLink.Action)
+    func perform(_ action: ReceiverMachine.Action)
     /// Called when the current link has ended.
     func hungUp()
 }
@@ -36,7 +36,7 @@ import SystemIO
     private enum Phase { case waiting, begun, stopped }
 
     private let context: NodeContext
-    private unowned let host: any FollowingHost
+    private unowned let host: any SlaveDelegate
     private unowned let follower: any Follower
     /// The leader's current or last known address, or nil if none is known yet.
     package private(set) var address: NodeAddress?
@@ -48,7 +48,7 @@ import SystemIO
     private var dialer: Dialer?
     /// The current connection. Its identity distinguishes this link from earlier ones.
     package private(set) var channel: Channel?
-    private var link: SlaveLink?
+    private var link: ReceiverMachine?
     private var frames = FrameReader()
     private var retryMs = LeaderLink.retryFirstMs
     private var retry: TimerID?
@@ -69,14 +69,14 @@ import SystemIO
     /// The bytes received over the current link.
     package private(set) var receivedBytes = 0
 
-    package init(_ host: any FollowingHost, for follower: any Follower) {
+    package init(_ host: any SlaveDelegate, for follower: any Follower) {
         context = host.context
         self.host = host
         self.follower = follower
     }
 
     /// The phrase that `health` uses when there is no link.
-    var unreachedWords: String { address.map { "does not reach its master at \($0)" } ?? "knows no master yet" }
+    var unreachableDescription: String { address.map { "does not reach its master at \($0)" } ?? "knows no master yet" }
 
     /// The number of the last heartbeat received over the current link.
     var heardHeartbeat: UInt64 { isHeard ? lastHeartbeat?.number ?? 0 : 0 }
@@ -136,7 +136,7 @@ import SystemIO
     }
 
     private func connected(_ descriptor: Int32, at address: NodeAddress) throws {
-        link = SlaveLink(
+        link = ReceiverMachine(
             context.linkIdentity(to: address.description), hello: try context.hello(), members: context.membership.uuids, checksum: Digests.crc32,
             timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: host.profile)
         frames = FrameReader()
@@ -191,7 +191,7 @@ import SystemIO
     }
 
     /// Replaces the current link with a new one, to switch between receiving and watching.
-    func linkAnew() {
+    func reopenLink() {
         hangUp("the link is switching modes")
         state = .connecting
         retryMs = Self.retryFirstMs
@@ -202,27 +202,27 @@ import SystemIO
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
         // A large event takes time to arrive, so any bytes count as a sign of liveness.
-        link?.heardSomething(nowMs: EventLoop.nowMs())
+        link?.resetIdleTimeout(nowMs: EventLoop.nowMs())
         heardLeader()
         receivedBytes += bytes.count
         frames.append(bytes)
-        takeFrames()
+        processFrames()
         makeRoom()
     }
 
     /// Lets the leader send more of the log, once enough bytes have arrived to be worth reporting.
     private func makeRoom() {
         let waiting = frames.logBytes - taken
-        if !isHeldBack, waiting >= FlightWindow.toldBytes { return tell() }
+        if !isHeldBack, waiting >= FlowControlWindow.ackIntervalBytes { return tell() }
         // A correct leader never has this many bytes in flight.
-        guard waiting > 2 * FlightWindow.bytesMax else { return }
+        guard waiting > 2 * FlowControlWindow.bytesMax else { return }
         perform(link?.refuse(LinkRefusal(.badFrame, "the master sends more than this node has room for")) ?? [])
     }
 
     private func heardLeader() { if let leader { host.elections.heardLeader(leader, epoch: epoch) } }
 
     /// Processes the buffered frames.
-    func takeFrames() {
+    func processFrames() {
         do throws(LinkRefusal) {
             while link?.isCutting == false, channel?.isOpen == true, let frame = try frames.next() {
                 perform(link?.received(try unpacked(frame), nowMs: EventLoop.nowMs()) ?? [])
@@ -245,13 +245,13 @@ import SystemIO
         if !isFull { makeRoom() }
     }
 
-    private func perform(_ actions: [SlaveLink.Action]) {
+    private func perform(_ actions: [ReceiverMachine.Action]) {
         for action in actions {
             switch action {
             case .send(let frame): channel?.write { frame.encode(into: &$0) }
             case .joined(let id, let master, let epoch): joined(id, master, epoch)
             case .members(let text):
-                host.install(members: text, isOfMaster: true)
+                host.install(members: text, isFromMaster: true)
                 tell()
             case .heard(let heartbeat):
                 lastHeartbeat = heartbeat
@@ -272,21 +272,21 @@ import SystemIO
     private func closed(_ refusal: LinkRefusal) {
         switch refusal.reason {
         case .notMaster:
-            lost(refusal.words)
+            lost(refusal.explanation)
             if let master = NodeAddress(refusal.master), master != address, master.description != context.address { follow(master) }
-        case .silent, .shuttingDown, .notYet, .laterEpoch: lost(refusal.words)
+        case .silent, .shuttingDown, .notYet, .laterEpoch: lost(refusal.explanation)
         case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible:
             if refusal.reason == .incompatible { isIncompatible = true }
             // Use the longest backoff for a repeated refusal.
-            if lastRefusal == refusal.words {
+            if lastRefusal == refusal.explanation {
                 retryMs = Self.retryLastMs
             } else {
-                context.log.error("the link to the master was refused", ["why": refusal.words])
+                context.log.error("the link to the master was refused", ["why": refusal.explanation])
             }
-            lastRefusal = refusal.words
-            state = .refused(refusal.words)
+            lastRefusal = refusal.explanation
+            state = .refused(refusal.explanation)
             if refusal.reason == .removed { host.wasRemoved() }
-            lost(refusal.words)
+            lost(refusal.explanation)
         }
     }
 

@@ -22,14 +22,14 @@ package import ReplicationLog
 
     /// The limit on authenticated replica connections. Other clients cannot log in and are disconnected after a second.
     private static let sessionsMax = 8
-    private static let unprovenMax = 32
-    private static let proofMs = 1000
+    private static let unauthenticatedMax = 32
+    private static let authTimeoutMs = 1000
 
     fileprivate let loop: EventLoop
     fileprivate let log: NodeLog
     fileprivate let journal: Journal
     package let login: Login
-    private let unproven: Doorstep
+    private let unauthenticated: PreAuthConnectionLimiter
     private var listener: Listener?
     private var sessions: [ObjectIdentifier: RelaySession] = [:]
     /// The number of connections accepted so far.
@@ -63,7 +63,7 @@ package import ReplicationLog
         self.loop = loop
         self.log = log
         self.journal = journal
-        unproven = Doorstep(loop, milliseconds: Self.proofMs)
+        unauthenticated = PreAuthConnectionLimiter(loop, milliseconds: Self.authTimeoutMs)
         login = Login(user: Self.user, password: try Digests.randomHex(16))
         if isOutlived {
             for port in Self.privilegedPorts.shuffled() where listener == nil { listener = try? listen(on: port) }
@@ -90,7 +90,7 @@ package import ReplicationLog
             let session = try RelaySession(self, channel, connectionID: lastConnection)
             try channel.start(session)
             sessions[ObjectIdentifier(session)] = session
-            unproven.enter(session, placesMax: Self.unprovenMax) { [unowned session] _ in session.close() }
+            unauthenticated.enter(session, slotsMax: Self.unauthenticatedMax) { [unowned session] _ in session.close() }
             session.begin()
         } catch {
             log.warning("local binlog server: the database's replica could not be served", ["error": "\(error)"])
@@ -105,12 +105,12 @@ package import ReplicationLog
 
     /// Records a successful login. Returns false if the session limit is exceeded, which only the database itself can cause.
     fileprivate func proved(_ session: RelaySession) -> Bool {
-        unproven.leave(session)
-        return sessions.count - unproven.count <= Self.sessionsMax
+        unauthenticated.leave(session)
+        return sessions.count - unauthenticated.count <= Self.sessionsMax
     }
 
     fileprivate func ended(_ session: RelaySession) {
-        unproven.leave(session)
+        unauthenticated.leave(session)
         sessions[ObjectIdentifier(session)] = nil
     }
 

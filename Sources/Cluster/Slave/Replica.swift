@@ -40,7 +40,7 @@ import SystemIO
     /// Called when the applied position advances.
     package var moved: (@LoopActor () -> Void)?
     /// Called after each check of the replica threads with the reason they are not applying, or nil if they are.
-    package var looked: (@LoopActor (ApplyTrouble?) -> Void)? {
+    package var looked: (@LoopActor (ApplyFailure?) -> Void)? {
         get { applier.looked }
         set { applier.looked = newValue }
     }
@@ -50,7 +50,7 @@ import SystemIO
     package var diverged: (@LoopActor (String) -> Void)?
     /// The part of the journal that a quorum holds.
     private var limit = ApplyLimit()
-    package var commitment: Commitment { limit.commitment }
+    package var commitment: CommitLimit { limit.commitment }
 
     package init(_ context: NodeContext, _ journal: Journal, _ snapshots: SnapshotServer) throws {
         self.context = context
@@ -67,17 +67,17 @@ import SystemIO
     }
 
     /// Reinstalls the journal and position callbacks after another role replaced them.
-    func takesOverAgain() {
+    func reinstallCallbacks() {
         journal.grew = { [weak self] in self?.journalGrew() }
         poll.listen()
     }
 
     /// The history of this database's rebuilds.
-    var rebuildRule = RebuildRule()
+    var rebuildRule = RebuildPolicy()
 
     var applierState: Applier.State { applier.state }
     /// The reason the database fails to apply the journal, or nil if it is applying or not running.
-    package var trouble: ApplyTrouble? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
+    package var trouble: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
 
     /// The reason the database does not start.
     package var databaseFailure: String?
@@ -85,7 +85,7 @@ import SystemIO
     package var cause: String? { trouble?.description ?? databaseFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" } }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
-    package var passesOverRows: Bool { applier.missingRows.arePassedOver }
+    package var skipsRowErrors: Bool { applier.missingRows.isSkippingErrors }
 
     package var journalBytes: Int { journal.index.totalBytes }
     package var isCopied: Bool {
@@ -106,7 +106,7 @@ import SystemIO
     func startDatabaseIfSettled() {
         guard !isStarted, !isClosed, !isGivenUp else { return }
         let unsettled = context.directory.state.unsettled
-        switch FormerWrites(upTo: unsettled, journal.history, commitment) {
+        switch InDoubtWrites(upTo: unsettled, journal.history, commitment) {
         case .kept: startDatabase(rollsBack: false)
         case .undecided: return
         case .takenBack:
@@ -197,7 +197,7 @@ import SystemIO
             return done(why)
         }
         do throws(SystemError) {
-            try context.directory.keepBoot()
+            try context.directory.storeBootID()
             try context.directory.keep(unsettled: nil)
             if context.directory.state.doubtAfter ?? applied != applied { try context.directory.keep(doubtAfter: nil) }
         } catch {
@@ -244,10 +244,10 @@ import SystemIO
     private func journalIsDamaged() {
         guard !isClosed else { return }
         journalReplaced?()
-        journal.lookThrough { [weak self] problem in
+        journal.rescan { [weak self] problem in
             guard let self else { return }
             if let problem { return self.context.log.error("the damaged journal can't be repaired", ["error": "\(problem)"]) }
-            self.journal.tellFindings(self.context.log)
+            self.journal.logFindings(self.context.log)
         }
     }
 
@@ -277,7 +277,7 @@ import SystemIO
     var mayApply: Position { limit.position(written: journal.written, durable: journal.received) }
 
     /// Records a new commit position.
-    package func committed(_ new: Commitment) { if limit.committed(new, applied: context.applied.value) { limitMoved() } }
+    package func committed(_ new: CommitLimit) { if limit.committed(new, applied: context.applied.value) { limitMoved() } }
 
     /// Called when the link to the master has ended and everything it sent is written.
     package func linkEnded() {

@@ -24,17 +24,17 @@ import Telemetry
     private static let causeBytesMax = 887
 
     package let context: NodeContext
-    package unowned let host: any FollowingHost
+    package unowned let host: any SlaveDelegate
     package let role = Role.slave
     package let replica: Replica
     package private(set) lazy var snapshot = SlaveSnapshot(context, for: self)
-    package private(set) lazy var rebuilding = Rebuilding(self)
-    package private(set) lazy var shortLog = ShortLog(self)
-    package private(set) lazy var master = MasterConnection(self, journal)
+    package private(set) lazy var rebuilding = SlaveRebuilder(self)
+    package private(set) lazy var shortLog = LogLossMonitor(self)
+    package private(set) lazy var master = ReceiverDriver(self, journal)
     private var timer: TimerID?
 
     private var whenCaughtUp: (@LoopActor () -> Void)?
-    private var freshness = Freshness()
+    private var freshness = StalenessTracker()
     private var backlog = Backlog()
     /// The applied position at the last tick, and since when the database has been stuck there with a backlog.
     private var standstill = (position: Position.start, sinceMs: EventLoop.nowMs())
@@ -44,11 +44,11 @@ import Telemetry
     package var isDatabaseUp: Bool { replica.isDatabaseUp }
 
     /// - Parameter master: the first address to try, or nil to wait for the master to announce itself.
-    package init(_ host: any FollowingHost, _ replica: Replica, master: NodeAddress?) {
+    package init(_ host: any SlaveDelegate, _ replica: Replica, master: NodeAddress?) {
         context = host.context
         self.host = host
         self.replica = replica
-        replica.takesOverAgain()
+        replica.reinstallCallbacks()
         replica.settle = { [weak self] done in if let self { self.snapshot.settle(done) } else { done(nil) } }
         replica.applies = { [weak self] done in if let self { self.applies(done) } else { done(nil) } }
         replica.moved = { [weak self] in
@@ -126,7 +126,7 @@ import Telemetry
 
     package var notReady: ReplyError? {
         if let error = snapshot.notReady { return error }
-        if let words = rebuilding.databaseWords { return ReplyError(.databaseDown, words) }
+        if let explanation = rebuilding.databaseFailureMessage { return ReplyError(.databaseDown, explanation) }
         guard replica.isWaitingForVerdict else { return nil }
         return ReplyError(.notReady, "this node was master, and must learn the outcome of its last writes before it serves; try again shortly")
     }
@@ -169,7 +169,7 @@ import Telemetry
         ready()
     }
 
-    package func committed(_ new: Commitment) { replica.committed(new) }
+    package func committed(_ new: CommitLimit) { replica.committed(new) }
 
     // MARK: Timer
 
@@ -210,7 +210,7 @@ import Telemetry
     }
 
     /// The reason this node cannot be elected although it follows the master.
-    package var shortLogWords: String? { shortLog.health }
+    package var logLossMessage: String? { shortLog.health }
 
     /// Estimates the unapplied bytes up to the master's last reported position. Returns nil if unknown.
     package func lagBytes() -> Int? {
@@ -228,7 +228,7 @@ import Telemetry
         if replica.trouble != nil { return .applyFailed }
         if snapshot.isUnderWay { return .takingSnapshot }
         if replica.isWaitingForVerdict { return .rejoining }
-        guard isDatabaseUp else { return rebuilding.databaseWords == nil ? .databaseDown : .databaseFailed }
+        guard isDatabaseUp else { return rebuilding.databaseFailureMessage == nil ? .databaseDown : .databaseFailed }
         if let trouble = context.probe.trouble { return trouble.state }
         guard case .receiving = link.state else { return link.state.memberState }
         let behind = context.applied.value < replica.mayApply || journal.written < (link.lastHeartbeat?.position ?? .start)
@@ -267,13 +267,13 @@ import Telemetry
         }
     }
 
-    private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
+    private var masterDescription: String { link.address?.description ?? "a master that is not known yet" }
 
     private var linkDescription: String {
-        if let words = snapshot.words { return "taking-snapshot: \(words)" }
+        if let explanation = snapshot.explanation { return "taking-snapshot: \(explanation)" }
         return switch link.state {
-        case .connecting: "connecting to \(masterWords)"
-        case .receiving: "receiving from \(masterWords)"
+        case .connecting: "connecting to \(masterDescription)"
+        case .receiving: "receiving from \(masterDescription)"
         case .away(let why), .refused(let why), .journalFailed(let why): "\(link.state.memberState): \(why)"
         case .gone(let why): "needs-snapshot: \(snapshot.trouble ?? why)"
         }
@@ -289,7 +289,7 @@ import Telemetry
 
     package var health: Health {
         guard let lost = shortLog.health else { return linkProblem.map { .problem($0) } ?? .well("this slave has what its master has.") }
-        if case .receiving = link.state, snapshot.words == nil, replica.trouble == nil { return .problem(lost) }
+        if case .receiving = link.state, snapshot.explanation == nil, replica.trouble == nil { return .problem(lost) }
         return .problem([lost, linkProblem].compactMap { $0 }.joined(separator: " "))
     }
 
@@ -297,22 +297,22 @@ import Telemetry
         if let trouble = replica.trouble {
             return "This slave's database does not apply what it receives: \(trouble.description). \(rebuilding.remedy(trouble))"
         }
-        if let words = snapshot.words { return "This slave takes a snapshot of the cluster's data: \(words)." }
+        if let explanation = snapshot.explanation { return "This slave takes a snapshot of the cluster's data: \(explanation)." }
         if replica.isWaitingForVerdict {
             return "This node was master; it starts its database once it has learned the outcome of its last writes from the cluster."
         }
         guard isDatabaseUp else {
-            return rebuilding.databaseWords.map { "This slave's \($0)." } ?? "This slave's database is down; the node starts it again."
+            return rebuilding.databaseFailureMessage.map { "This slave's \($0)." } ?? "This slave's database is down; the node starts it again."
         }
         switch link.state {
         case .receiving:
             let silentMs = EventLoop.nowMs() - link.lastHeartbeatMs
             if link.isHeard, silentMs > context.settings.failover.electionTimeoutMs {
-                return "This slave has heard nothing of its master at \(masterWords) for \(silentMs) ms; it serves what it has."
+                return "This slave has heard nothing of its master at \(masterDescription) for \(silentMs) ms; it serves what it has."
             }
             let behind = context.applied.value < (link.lastHeartbeat?.position ?? .start)
             return behind ? behindMessage : nil
-        case .connecting, .away: return "This slave \(link.unreachedWords); it serves what it has and tries again."
+        case .connecting, .away: return "This slave \(link.unreachableDescription); it serves what it has and tries again."
         case .gone(let why):
             return "This slave needs a snapshot: its master's binlog does not hold what comes next (\(why))."
                 + (snapshot.trouble.map { " There is none: \($0)." } ?? "")

@@ -15,7 +15,7 @@ import SystemIO
     private static let tickMs = 500
 
     private let context: NodeContext
-    private unowned let host: any FollowingHost
+    private unowned let host: any SlaveDelegate
     /// The value is irrelevant, because statements are refused before the role is consulted.
     package let role = Role.slave
     package private(set) lazy var link = LeaderLink(host, for: self)
@@ -25,7 +25,7 @@ import SystemIO
     package let stalenessMs: Int? = nil
 
     /// - Parameter master: the first address to try.
-    package init(_ host: any FollowingHost, master: NodeAddress?) {
+    package init(_ host: any SlaveDelegate, master: NodeAddress?) {
         context = host.context
         self.host = host
         if let master { link.follow(master) }
@@ -55,11 +55,11 @@ import SystemIO
     package func joined() { link.resume([]) }
     package func hungUp() {}
 
-    package func perform(_ action: SlaveLink.Action) {
+    package func perform(_ action: ReceiverMachine.Action) {
         switch action {
         case .resumeAt:
             link.matched()
-            context.log.notice("following the master as a witness", ["master": masterWords])
+            context.log.notice("following the master as a witness", ["master": masterDescription])
             link.tell()
         case .heard, .committed, .readAnswer, .gone, .format, .append, .dropOpenGroup: break  // a witness holds no log
         case .send, .joined, .members, .close: break  // handled by the link
@@ -106,12 +106,12 @@ import SystemIO
         return [StatusField("in_sync", inSyncDescription), StatusField("link", linkDescription)] + heard
     }
 
-    private var masterWords: String { link.address?.description ?? "a master that is not known yet" }
+    private var masterDescription: String { link.address?.description ?? "a master that is not known yet" }
 
     private var linkDescription: String {
         switch link.state {
-        case .connecting: "connecting to \(masterWords)"
-        case .receiving: "attending \(masterWords)"
+        case .connecting: "connecting to \(masterDescription)"
+        case .receiving: "attending \(masterDescription)"
         case .away(let why), .refused(let why), .gone(let why), .journalFailed(let why): "\(link.state.memberState): \(why)"
         }
     }
@@ -119,7 +119,7 @@ import SystemIO
     package var health: Health {
         switch link.state {
         case .receiving: .well("this witness hears its master, and would vote for these nodes: \(inSyncDescription).")
-        case .connecting, .away: .problem("This witness \(link.unreachedWords); it tries again, and votes meanwhile.")
+        case .connecting, .away: .problem("This witness \(link.unreachableDescription); it tries again, and votes meanwhile.")
         case .refused(let why), .gone(let why), .journalFailed(let why): .problem("This witness was refused by its master: \(why)")
         }
     }

@@ -49,7 +49,7 @@ import SystemIO
 
     private let context: NodeContext
     private unowned let slave: any SnapshotJoiner
-    private let external: ExternalFilling
+    private let external: LogicalRestore
     /// The remaining donors, in the order to try them.
     private var donors: ArraySlice<NodeStatus> = []
     /// The position of the last snapshot from a slave. If that snapshot did not help, the next is requested from the master.
@@ -71,12 +71,12 @@ import SystemIO
     private var hasRestoredOldFiles = false
     /// The reason the last snapshot failed or none can be taken.
     package private(set) var trouble: String?
-    private lazy var record = SnapshotRecord(context: context)
+    private lazy var record = SnapshotAuditTrail(context: context)
 
     package init(_ context: NodeContext, for slave: any SnapshotJoiner) {
         self.context = context
         self.slave = slave
-        external = ExternalFilling(context)
+        external = LogicalRestore(context)
     }
 
     // MARK: Status
@@ -85,7 +85,7 @@ import SystemIO
     package var isUnderWay: Bool { if case .idle = state { false } else { true } }
 
     /// Whether the node's log is intact and continues, regardless of what happens to its database.
-    package var keepsLog: Bool {
+    package var hasConsistentLog: Bool {
         switch state {
         case .idle: true
         case .taking, .pausing: rebuild != nil && slave.isLogKnown
@@ -94,10 +94,10 @@ import SystemIO
     }
 
     /// A phrase describing the snapshot's progress, or nil if none is in progress.
-    package var words: String? {
+    package var explanation: String? {
         switch state {
         case .idle: nil
-        case .taking(let taking): taking.words
+        case .taking(let taking): taking.explanation
         case .pausing(let why): "trying again soon: \(why)"
         case .replacing(let position) where isExternal: "loading the snapshot of \(position) into the database"
         case .replacing(let position): "starting the database on the snapshot of \(position)"
@@ -106,11 +106,11 @@ import SystemIO
 
     /// The error for clients while a snapshot is in progress.
     package var notReady: ReplyError? {
-        words.map { ReplyError(.notReady, "this slave takes a snapshot of the cluster's data: \($0); try again later") }
+        explanation.map { ReplyError(.notReady, "this slave takes a snapshot of the cluster's data: \($0); try again later") }
     }
 
     package var statusFields: [StatusField] {
-        var fields = [StatusField("snapshot", words ?? trouble.map { "none: \($0)" } ?? "none")]
+        var fields = [StatusField("snapshot", explanation ?? trouble.map { "none: \($0)" } ?? "none")]
         if case .taking(let taking) = state { fields.append(StatusField("snapshot.bytes", taking.bytes)) }
         return fields
     }
@@ -136,7 +136,7 @@ import SystemIO
     }
 
     /// Cancels an automatic rebuild, because the apply failure has cleared by itself.
-    package func isNeededNoMore() {
+    package func cancelAutomaticRebuild() {
         guard rebuild?.after != nil else { return }
         switch state {
         case .taking(let taking): taking.stop()
@@ -152,11 +152,11 @@ import SystemIO
     package func insist() { notBeforeMs = 0 }
 
     /// Decides whether to take a snapshot, after the master reported its position or that it cannot send the next transaction.
-    package func consider(_ facts: SnapshotRule.Facts) {
+    package func consider(_ facts: SnapshotPolicy.Facts) {
         guard case .idle = state, !isStopped else { return }
-        switch SnapshotRule(replaysMax: context.settings.replication.snapshotAfterTransactions).need(facts) {
+        switch SnapshotPolicy(replaysMax: context.settings.replication.snapshotAfterTransactions).need(facts) {
         case .replay: if EventLoop.nowMs() >= notBeforeMs { trouble = nil }
-        case .byHand(let why): trouble = "a snapshot would lose what only this node has: \(why)"
+        case .needsOperator(let why): trouble = "a snapshot would lose what only this node has: \(why)"
         case .snapshot(let why): begin(why)
         }
     }
@@ -214,22 +214,22 @@ import SystemIO
             (givenBySlave, record.donor) = (donor.role == .slave ? position : nil, donor.id)
             replace(position, kind)
         case .failed(let why):
-            if !skips(donor, why) { pause("\(donor.wordsAsDonor): \(why)") }
+            if !skips(donor, why) { pause("\(donor.donorDescription): \(why)") }
         case .refused(let why):
-            if !skips(donor, why) { giveUp("\(donor.wordsAsDonor): \(why)") }
+            if !skips(donor, why) { giveUp("\(donor.donorDescription): \(why)") }
         }
     }
 
     /// Tries the next donor. Returns false if there is none.
     private func skips(_ donor: NodeStatus, _ why: String) -> Bool {
         guard !donors.isEmpty else { return false }
-        context.log.warning("the donor provided no snapshot; trying the next one", ["from": donor.wordsAsDonor, "why": why])
+        context.log.warning("the donor provided no snapshot; trying the next one", ["from": donor.donorDescription, "why": why])
         askNext()
         return true
     }
 
     private func pause(_ why: String) {
-        record.brokeOff(why, retryMs: retryMs)
+        record.attemptFailed(why, retryMs: retryMs)
         state = .pausing(why: why)
         retry = context.loop.after(milliseconds: retryMs) { [weak self] in self?.take() }
         retryMs = min(retryMs * 2, Self.retryLastMs)
@@ -296,7 +296,7 @@ import SystemIO
 
     private func settleExternal(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
-            guard let position = try external.pending() else { return external.lookAround(done) }
+            guard let position = try external.pending() else { return external.determineOrigin(done) }
             state = .replacing(position)
             external.load(position) { [weak self] problem in
                 guard let self else { return }
@@ -344,7 +344,7 @@ import SystemIO
         record.ended(at: position)
         state = .idle
         trouble = nil
-        if replacesDiverged { slave.partedIsReplaced() }
+        if replacesDiverged { slave.divergedDatabaseReplaced() }
         replacesDiverged = false
         endRebuild(isInUse: true)
         done(nil)

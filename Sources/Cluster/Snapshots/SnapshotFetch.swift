@@ -71,10 +71,10 @@ import Replication
         }
     }
 
-    private var donorName: String { donor.wordsAsDonor }
+    private var donorName: String { donor.donorDescription }
 
     /// A phrase describing the progress.
-    package var words: String {
+    package var explanation: String {
         switch phase {
         case .connecting: "connecting to \(donorName)"
         case .queued(let ahead): "waiting for its turn at \(donorName), \(ahead) other\(ahead == 1 ? "" : "s") first"
@@ -87,18 +87,18 @@ import Replication
 
     private func heard(_ event: PeerChannel.Event) {
         switch event {
-        case .ready: channel?.wantSnapshot(kind)
+        case .ready: channel?.requestSnapshot(kind)
         case .snapshot(let step): took(step)
         // A logical snapshot has no accounts, so it is the last resort. The master is the last donor.
         case .ended(let refusal) where refusal.reason == .noSnapshot && kind == .physical && donor.role == .master:
             kind = .logical
             dial()
-        case .ended(let refusal): if refusal.reason == .noSnapshot { end(.refused(refusal.words)) } else { fail(refusal.words) }
+        case .ended(let refusal): if refusal.reason == .noSnapshot { end(.refused(refusal.explanation)) } else { fail(refusal.explanation) }
         case .answered: fail("it sent an unexpected response")
         }
     }
 
-    private func took(_ step: PeerAsker.SnapshotStep) {
+    private func took(_ step: RPCClientMachine.SnapshotStep) {
         switch step {
         case .queued(let ahead):
             guard restore == nil, ahead > 0, phase != .queued(ahead: ahead) else { return }
@@ -198,5 +198,5 @@ import Replication
 
 extension NodeStatus {
     /// A phrase naming this node as a snapshot donor.
-    var wordsAsDonor: String { role == .master ? "the master, node \(id) at \(address)" : "node \(id) at \(address)" }
+    var donorDescription: String { role == .master ? "the master, node \(id) at \(address)" : "node \(id) at \(address)" }
 }

@@ -65,7 +65,7 @@ extension StreamHash: StreamDigest {}
     /// Starts the copy once this sender is first in the queue.
     package func begin() {
         guard let target = context.administrator else { return fail("the donor's database is down") }
-        if let refusal = server.refusal(kind) { return fail(refusal.words) }
+        if let refusal = server.refusal(kind) { return fail(refusal.explanation) }
         context.log.notice("giving a snapshot", ["to": joiner, "kind": "\(kind)"])
         beganMs = EventLoop.nowMs()
         replica = server.host.copied

@@ -50,7 +50,8 @@ package struct AdminGateway {
 
     /// - Parameter isUnprivileged: whether any client could cause this entry. Such entries are rate-limited.
     package func audit(_ command: String, by client: ClientIdentity, error: ReplyError?, isUnprivileged: Bool = false) {
-        log.record("an operator's command", ["command": command, "by": client.auditName, "answer": error?.text ?? "ok"], isAnybodys: isUnprivileged)
+        log.record(
+            "an operator's command", ["command": command, "by": client.auditName, "answer": error?.text ?? "ok"], isUnprivileged: isUnprivileged)
     }
 
     private func authorize(_ command: AdminCommand, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {

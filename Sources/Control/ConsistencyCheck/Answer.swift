@@ -3,17 +3,17 @@ package import TableChecksums
 
 /// A one-shot result with a single waiter. Results after the first are ignored.
 @LoopActor package final class Answer<Value: Sendable> {
-    private var result: Result<Value, VerifyProblem>?
-    private var waiter: CheckedContinuation<Result<Value, VerifyProblem>, Never>?
+    private var result: Result<Value, VerifyError>?
+    private var waiter: CheckedContinuation<Result<Value, VerifyError>, Never>?
 
-    package func give(_ result: Result<Value, VerifyProblem>) {
+    package func give(_ result: Result<Value, VerifyError>) {
         guard self.result == nil else { return }
         self.result = result
         waiter?.resume(returning: result)
         waiter = nil
     }
 
-    package func value() async throws(VerifyProblem) -> Value {
+    package func value() async throws(VerifyError) -> Value {
         if let result { return try result.get() }
         let found = await withCheckedContinuation { waiter = $0 }
         return try found.get()

@@ -9,15 +9,15 @@ import SystemIO
 package import TableChecksums
 
 /// The services that verification needs from the node that it runs on.
-@LoopActor package protocol VerifyHost: AnyObject {
+@LoopActor package protocol VerifyDelegate: AnyObject {
     /// Returns all nodes that this node knows of.
     func nodes() -> [NodeStatus]
     /// Nil on a master, which does not apply a journal.
-    var positionHold: (any PositionHold)? { get }
+    var applyPause: (any ApplyPause)? { get }
 }
 
 /// Briefly pauses a slave's database at one position. The pause expires automatically.
-@LoopActor package protocol PositionHold: AnyObject {
+@LoopActor package protocol ApplyPause: AnyObject {
     var isHolding: Bool { get }
     /// The time since the pause began.
     var heldMs: Int { get }
@@ -31,7 +31,7 @@ package import TableChecksums
 /// Owns a node's verifications: at most one that the node coordinates, and at most one that reads its database.
 @LoopActor package final class Verifier {
     private let context: NodeContext
-    package private(set) unowned var host: any VerifyHost
+    package private(set) unowned var host: any VerifyDelegate
     package private(set) var run: VerifyRun?
     private var worker: VerifyWorker?
     /// The result of the last run that this node coordinated.
@@ -41,7 +41,7 @@ package import TableChecksums
     package private(set) var known = KnownDifferences()
     private var path: String { context.directory.path + "/differences" }
 
-    package init(_ context: NodeContext, for host: any VerifyHost) {
+    package init(_ context: NodeContext, for host: any VerifyDelegate) {
         self.context = context
         self.host = host
         do throws(TextFile.Problem) {
@@ -56,10 +56,14 @@ package import TableChecksums
 
     package func keep(_ new: KnownDifferences) {
         guard new != known else { return }
-        let before = words
+        let before = explanation
         known = new
-        if words != before {
-            if let words { context.log.record("a difference was found", ["what": words]) } else { context.log.record("the nodes differ no more") }
+        if explanation != before {
+            if let explanation {
+                context.log.record("a difference was found", ["what": explanation])
+            } else {
+                context.log.record("the nodes differ no more")
+            }
         }
         do throws(SystemError) { try TextFile.replaceChecked(path, with: new.text) } catch {
             context.log.warning("could not store the differences between nodes", ["why": "\(error)"])
@@ -67,7 +71,7 @@ package import TableChecksums
     }
 
     /// The message about known differences, for `health`.
-    package var words: String? { known.words(of: Set(context.membership.configuration.members.map(\.id))) }
+    package var explanation: String? { known.explanation(of: Set(context.membership.configuration.members.map(\.id))) }
 
     /// Starts a verification, or returns nil if one is already running. Calls `done` once, unless the run is cancelled.
     package func begin(_ scope: VerifyScope, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
@@ -76,7 +80,7 @@ package import TableChecksums
         self.run = run
         run.begin { [self] outcome in
             self.run = nil
-            last = outcome.words
+            last = outcome.explanation
             done(outcome)
         }
         return run

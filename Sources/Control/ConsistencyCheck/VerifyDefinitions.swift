@@ -5,7 +5,7 @@ import TableChecksums
 /// The result of comparing one table's definition across nodes.
 struct VerifyDefinitions {
     /// Nil if the master has no such table.
-    package let master: TableShape?
+    package let master: TableSchema?
     package private(set) var same: [NodeID] = []
     /// A description of the difference for each node whose definition differs.
     private(set) var differing: [NodeID: String] = [:]
@@ -13,14 +13,14 @@ struct VerifyDefinitions {
     package private(set) var unread: [NodeID: String] = [:]
 
     /// Reads each node's current definition. A lagging node may appear to differ.
-    @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyProblem) -> VerifyDefinitions {
+    @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> VerifyDefinitions {
         let replies = await snapshots.askAll([snapshots.master] + snapshots.others, .shape(name, atLeast: 0))
         guard let own = replies[snapshots.master] else { throw .lost("the master is unreachable") }
         return VerifyDefinitions(try own.get().shape, replies, snapshots)
     }
 
     /// Rechecks an apparent difference after the other nodes have caught up with the master, whose definition must not change meanwhile.
-    @LoopActor package static func confirm(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyProblem) -> VerifyDefinitions {
+    @LoopActor package static func confirm(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> VerifyDefinitions {
         let before = try await snapshots.ask(snapshots.master, .shape(name, atLeast: 0))
         let replies = await snapshots.askAll(snapshots.others, .shape(name, atLeast: before.sequence))
         let after = try await snapshots.ask(snapshots.master, .shape(name, atLeast: 0))
@@ -28,7 +28,7 @@ struct VerifyDefinitions {
         return VerifyDefinitions(after.shape, replies, snapshots)
     }
 
-    @LoopActor private init(_ master: TableShape?, _ replies: [NodeID: Result<VerifyReply, VerifyProblem>], _ snapshots: VerifySnapshots) {
+    @LoopActor private init(_ master: TableSchema?, _ replies: [NodeID: Result<VerifyReply, VerifyError>], _ snapshots: VerifySnapshots) {
         self.master = master
         for id in snapshots.others {
             switch replies[id] {
@@ -40,7 +40,7 @@ struct VerifyDefinitions {
                 case (nil, _): differing[id] = "it is here, and not on the master"
                 }
             case .failure(.lost(let why)): snapshots.lose(id, why)
-            case .failure(let problem): unread[id] = problem.words
+            case .failure(let problem): unread[id] = problem.explanation
             case nil: break
             }
         }

@@ -52,7 +52,7 @@ package struct VerifyOutcome {
     }
 
     /// A one-line summary for the log and `.status`.
-    package var words: String {
+    package var explanation: String {
         if let error { return "not done: \(error.text)" }
         let nodes = Set(lines.map(\.node)).count
         let counts = [State.same, .differs, .skipped, .unverified].filter { count($0) > 0 }.map { "\(count($0)) \($0.rawValue)" }

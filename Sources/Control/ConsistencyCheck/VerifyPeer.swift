@@ -34,7 +34,7 @@ import TableChecksums
         self.address = address
     }
 
-    package func connect() async throws(VerifyProblem) {
+    package func connect() async throws(VerifyError) {
         guard let target = NodeAddress(address) else { throw .lost("its address \(address) can't be read") }
         let greeting = Answer<Void>()
         self.greeting = greeting
@@ -48,7 +48,7 @@ import TableChecksums
         try await greeting.value()
     }
 
-    package func ask(_ request: VerifyRequest) async throws(VerifyProblem) -> VerifyReply {
+    package func ask(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
         guard let channel else { throw .lost(why) }
         let answer = Answer<VerifyReply>()
         pending = answer
@@ -63,15 +63,15 @@ import TableChecksums
         switch event {
         case .ready: greeting?.give(.success(()))
         case .answered(.response(let rows)): pending?.give(.success(VerifyReply(rows: rows)))
-        case .answered(.requestFailed(let fields)): pending?.give(.failure(VerifyProblem(fields)))
+        case .answered(.requestFailed(let fields)): pending?.give(.failure(VerifyError(fields)))
         case .answered: fail("it sent an invalid response")
         case .snapshot: break  // Snapshots are requested only over a separate connection.
-        case .ended(let why): fail(why.words)
+        case .ended(let why): fail(why.explanation)
         }
     }
 
-    private func fail(_ words: String) {
-        why = words
+    private func fail(_ explanation: String) {
+        why = explanation
         close()
     }
 

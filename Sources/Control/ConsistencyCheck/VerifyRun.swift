@@ -75,7 +75,7 @@ import TableChecksums
         guard let done else { return }
         self.done = nil
         outcome.position = snapshots.position
-        context.log.record("verified", ["result": outcome.words, "took_ms": "\(EventLoop.nowMs() - beganMs)"], isAnybodys: true)
+        context.log.record("verified", ["result": outcome.explanation, "took_ms": "\(EventLoop.nowMs() - beganMs)"], isUnprivileged: true)
         done(outcome)
     }
 
@@ -86,7 +86,7 @@ import TableChecksums
     // MARK: All tables
 
     private func run() async {
-        do throws(VerifyProblem) {
+        do throws(VerifyError) {
             try await snapshots.connect()
             guard !snapshots.others.isEmpty || !snapshots.lost.isEmpty else { throw .failed("the cluster has no other node to compare with") }
             var queue = try await names()
@@ -100,44 +100,44 @@ import TableChecksums
             }
         } catch {
             if outcome.lines.isEmpty, snapshots.lost.isEmpty {
-                outcome.error = ReplyError(.verifyFailed, error.words)
+                outcome.error = ReplyError(.verifyFailed, error.explanation)
             } else {
-                snapshots.lost[snapshots.master] = "the remaining tables were not compared: \(error.words)"
+                snapshots.lost[snapshots.master] = "the remaining tables were not compared: \(error.explanation)"
             }
         }
     }
 
     /// Returns the union of the names on all nodes.
-    private func names() async throws(VerifyProblem) -> [TableName] {
+    private func names() async throws(VerifyError) -> [TableName] {
         var all: Set<TableName> = []
         for id in [snapshots.master] + snapshots.others {
             var after: TableName?
             repeat {
                 let reply: VerifyReply
-                do throws(VerifyProblem) {
+                do throws(VerifyError) {
                     reply = try await snapshots.ask(id, .names(database: scope.database, table: scope.table, after: after))
                 } catch {
                     if id == snapshots.master { throw error }
-                    snapshots.lose(id, error.words)
+                    snapshots.lose(id, error.explanation)
                     break
                 }
                 all.formUnion(reply.names)
                 guard all.count <= Self.namesMax else { throw .failed("there are more than \(Self.namesMax) tables; verify one database at a time") }
-                after = reply.names.count == DefinitionSQL.pageRows ? reply.names.last : nil
+                after = reply.names.count == SchemaQueries.pageRows ? reply.names.last : nil
             } while after != nil
         }
         return all.sorted()
     }
 
     /// Compares as many tables as one snapshot allows, and returns the remaining ones.
-    private func compare(_ names: [TableName]) async throws(VerifyProblem) -> [TableName] {
+    private func compare(_ names: [TableName]) async throws(VerifyError) -> [TableName] {
         var again: [TableName] = []
         for (index, name) in names.enumerated() {
             guard done != nil, !snapshots.others.isEmpty else { return [] }
             if snapshots.isOld { return again + names[index...] }
             current = name.description
             log()
-            do throws(VerifyProblem) {
+            do throws(VerifyError) {
                 if try await compare(name) { finished += 1 } else { again.append(name) }
             } catch .failed(let why) {
                 finished += 1
@@ -148,7 +148,7 @@ import TableChecksums
                     again.append(name)
                 } else {
                     finished += 1
-                    report(name, snapshots.others, nil, .unverified, VerifyProblem.redefined(why).words)
+                    report(name, snapshots.others, nil, .unverified, VerifyError.redefined(why).explanation)
                 }
             }
         }
@@ -169,7 +169,7 @@ import TableChecksums
     // MARK: One table
 
     /// Returns false if the table must be compared again in another snapshot.
-    private func compare(_ name: TableName) async throws(VerifyProblem) -> Bool {
+    private func compare(_ name: TableName) async throws(VerifyError) -> Bool {
         var definitions = try await VerifyDefinitions.read(name, snapshots)
         if !definitions.differing.isEmpty { definitions = try await VerifyDefinitions.confirm(name, snapshots) }
         guard let shape = definitions.master else {
@@ -190,7 +190,7 @@ import TableChecksums
                 if let why = failed[id] {
                     lines.append((id, comparison.rowsCompared, .unverified, why))
                 } else if let findings = comparison.findings[id], !findings.isEmpty {
-                    lines.append((id, comparison.rowsCompared, .differs, findings.words(shape.key)))
+                    lines.append((id, comparison.rowsCompared, .differs, findings.explanation(shape.key)))
                 } else {
                     lines.append((id, comparison.rowsCompared, .same, nil))
                 }
@@ -201,7 +201,7 @@ import TableChecksums
         return true
     }
 
-    private func rows(of name: TableName, _ nodes: [NodeID], isKeyed: Bool) async throws(VerifyProblem) -> (TableComparison, [NodeID: String]) {
+    private func rows(of name: TableName, _ nodes: [NodeID], isKeyed: Bool) async throws(VerifyError) -> (TableComparison, [NodeID: String]) {
         var comparison = TableComparison(reference: snapshots.master, others: nodes, isKeyed: isKeyed, size: size)
         var failed: [NodeID: String] = [:]
         var action = comparison.began()
@@ -233,14 +233,14 @@ import TableChecksums
     }
 
     /// Opens a new snapshot for the remaining chunks. Each chunk is still compared at a single position.
-    private func renewSnapshot() async throws(VerifyProblem) {
-        do throws(VerifyProblem) { try await snapshots.take() } catch { throw .lost(error.words) }
+    private func renewSnapshot() async throws(VerifyError) {
+        do throws(VerifyError) { try await snapshots.take() } catch { throw .lost(error.explanation) }
     }
 
     /// Returns the successful responses. A node that could not read this table is added to `failed` and dropped from the comparison.
     private func answers(
         _ name: TableName, _ request: VerifyRequest, _ nodes: [NodeID], _ comparison: inout TableComparison, _ failed: inout [NodeID: String]
-    ) async throws(VerifyProblem) -> [NodeID: VerifyReply] {
+    ) async throws(VerifyError) -> [NodeID: VerifyReply] {
         var found: [NodeID: VerifyReply] = [:]
         for (id, result) in await snapshots.askAll(nodes, request) {
             switch result {
@@ -255,10 +255,10 @@ import TableChecksums
                         comparison.lost(other)
                     }
                 } else {
-                    failed[id] = problem.words
+                    failed[id] = problem.explanation
                     comparison.lost(id)
                     if case .failed = problem { continue }
-                    snapshots.lose(id, problem.words)
+                    snapshots.lose(id, problem.explanation)
                 }
             }
         }

@@ -33,28 +33,28 @@ import TableChecksums
     // MARK: Participants
 
     /// Connects to every node of the cluster. Throws if the master cannot be reached.
-    package func connect() async throws(VerifyProblem) {
+    package func connect() async throws(VerifyError) {
         guard let first = verifier.host.nodes().first(where: { $0.role == .master }) else { throw .failed("this node does not know its master yet") }
         master = first.id
         let nodes: [(id: NodeID, address: String)]
-        do throws(VerifyProblem) {
+        do throws(VerifyError) {
             try await join(master, first.address)
             // Get the list from the master, because a slave may not know of a node that has just joined.
             nodes = try await ask(master, .nodes).nodes
         } catch {
-            throw .failed("the master, node \(master) at \(first.address): \(error.words)")
+            throw .failed("the master, node \(master) at \(first.address): \(error.explanation)")
         }
         for (id, address) in nodes where id != master {
-            do throws(VerifyProblem) {
+            do throws(VerifyError) {
                 try await join(id, address)
                 others.append(id)
             } catch {
-                lost[id] = error.words
+                lost[id] = error.explanation
             }
         }
     }
 
-    private func join(_ id: NodeID, _ address: String) async throws(VerifyProblem) {
+    private func join(_ id: NodeID, _ address: String) async throws(VerifyError) {
         guard !isClosed else { throw .lost("the verification was cancelled") }
         if id == context.id {
             guard let worker = verifier.lease() else { throw .busy }
@@ -63,7 +63,7 @@ import TableChecksums
         }
         let peer = VerifyPeer(context, id, address)
         participants[id] = peer
-        do throws(VerifyProblem) {
+        do throws(VerifyError) {
             try await peer.connect()
         } catch {
             participants[id] = nil
@@ -93,22 +93,22 @@ import TableChecksums
 
     // MARK: Requests
 
-    package func ask(_ id: NodeID, _ request: VerifyRequest) async throws(VerifyProblem) -> VerifyReply {
+    package func ask(_ id: NodeID, _ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
         guard let participant = participants[id] else { throw .lost("it is no longer connected") }
         return try await participant.ask(request)
     }
 
     /// Sends the request to all of the nodes concurrently.
-    func askAll(_ nodes: [NodeID], _ request: VerifyRequest) async -> [NodeID: Result<VerifyReply, VerifyProblem>] {
+    func askAll(_ nodes: [NodeID], _ request: VerifyRequest) async -> [NodeID: Result<VerifyReply, VerifyError>] {
         let tasks = nodes.map { id in
             (
                 id,
-                Task { () async -> Result<VerifyReply, VerifyProblem> in
-                    do throws(VerifyProblem) { return .success(try await self.ask(id, request)) } catch { return .failure(error) }
+                Task { () async -> Result<VerifyReply, VerifyError> in
+                    do throws(VerifyError) { return .success(try await self.ask(id, request)) } catch { return .failure(error) }
                 }
             )
         }
-        var results: [NodeID: Result<VerifyReply, VerifyProblem>] = [:]
+        var results: [NodeID: Result<VerifyReply, VerifyError>] = [:]
         for (id, task) in tasks { results[id] = await task.value }
         return results
     }
@@ -125,7 +125,7 @@ import TableChecksums
 
     /// Opens a snapshot at the same position on every node. The slaves pause, the master opens its snapshot at or after their positions,
     /// and each slave applies up to exactly that position, opens its snapshot and resumes.
-    package func take() async throws(VerifyProblem) {
+    package func take() async throws(VerifyError) {
         _ = await askAll([master] + others, .endSnapshot)
         // Prepare before pausing any slave, because finding a position in a large binlog file is slow.
         _ = try await ask(master, .prepare)
@@ -135,7 +135,7 @@ import TableChecksums
             for (id, result) in await askAll(waiting, .hold) {
                 switch result {
                 case .success(let reply): furthest = max(furthest, reply.first.flatMap { UInt64($0) } ?? 0)
-                case .failure(let problem): lose(id, problem.words)
+                case .failure(let problem): lose(id, problem.explanation)
                 }
             }
             let reply = try await ask(master, .snapshot(atLeast: furthest))
@@ -145,7 +145,7 @@ import TableChecksums
                 switch result {
                 case .success: break
                 case .failure(.passed): waiting.append(id)
-                case .failure(let problem): lose(id, problem.words)
+                case .failure(let problem): lose(id, problem.explanation)
                 }
             }
             position = found
@@ -154,6 +154,6 @@ import TableChecksums
             // All nodes need the same position, so those that already have a snapshot open a new one too.
             waiting = others
         }
-        for id in waiting { lose(id, VerifyProblem.passed.words) }
+        for id in waiting { lose(id, VerifyError.passed.explanation) }
     }
 }

@@ -9,7 +9,7 @@ package import TableChecksums
 /// A participant in a verification: this node, or a peer reached over a link.
 @LoopActor protocol VerifyParticipant: AnyObject {
     /// Only one request may be outstanding at a time.
-    func ask(_ request: VerifyRequest) async throws(VerifyProblem) -> VerifyReply
+    func ask(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply
     /// Ends the participation: closes the snapshot, lets a slave resume applying, and fails any outstanding request.
     func close()
 }
@@ -31,7 +31,7 @@ package import TableChecksums
     private let context: NodeContext
     private unowned let verifier: Verifier
     private var connection: MariaDBConnection?
-    private var lastTable: (name: TableName, shape: TableShape)?
+    private var lastTable: (name: TableName, shape: TableSchema)?
     private var hasSnapshot = false
     private var isClosed = false
     /// Fails the outstanding request.
@@ -43,15 +43,15 @@ package import TableChecksums
         self.verifier = verifier
     }
 
-    package func ask(_ request: VerifyRequest) async throws(VerifyProblem) -> VerifyReply {
+    package func ask(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
         switch request {
         case .nodes: return VerifyReply(rows: verifier.host.nodes().filter { $0.role != .witness }.map { ["\($0.id)", $0.address] })
         case .prepare: return try await prepare()
         case .names(let database, let table, let after):
-            return VerifyReply(rows: try await query([DefinitionSQL.names(database: database, table: table, after: after)])[0].rows)
+            return VerifyReply(rows: try await query([SchemaQueries.names(database: database, table: table, after: after)])[0].rows)
         case .shape(let name, let sequence): return try await shape(name, atLeast: sequence)
         case .hold:
-            guard let hold = verifier.host.positionHold else { throw .failed("it is not a slave") }
+            guard let hold = verifier.host.applyPause else { throw .failed("it is not a slave") }
             return VerifyReply(rows: [[String(hold.begin(milliseconds: Self.holdMs))]])
         case .snapshot(let sequence): return try await snapshot(atLeast: sequence)
         case .snapshotAt(let sequence): return try await snapshot(at: sequence)
@@ -69,7 +69,7 @@ package import TableChecksums
 
     package func close() {
         isClosed = true
-        verifier.host.positionHold?.end()
+        verifier.host.applyPause?.end()
         context.applied.cancel(wait)
         // Kill a read in progress, because its result is no longer needed.
         if let connection, connection.inFlight > 0 { context.database.kill(connection: connection.connectionID) }
@@ -81,7 +81,7 @@ package import TableChecksums
 
     // MARK: The database
 
-    private func connected() async throws(VerifyProblem) -> MariaDBConnection {
+    private func connected() async throws(VerifyError) -> MariaDBConnection {
         guard !isClosed else { throw .lost("its part in the verification was cancelled") }
         if let connection {
             guard connection.isOpen else { throw .lost("its database closed the connection") }
@@ -105,7 +105,7 @@ package import TableChecksums
     }
 
     /// Pipelines the statements. Waits for all responses, then throws the first error, if any.
-    private func query(_ statements: [String]) async throws(VerifyProblem) -> [SmallResult] {
+    private func query(_ statements: [String]) async throws(VerifyError) -> [SmallResult] {
         let connection = try await connected()
         let answer = Answer<[SmallResult]>()
         failPendingRequest = { answer.give(.failure(.lost("its part in the verification was cancelled"))) }
@@ -124,27 +124,27 @@ package import TableChecksums
         return try await answer.value()
     }
 
-    private static func problem(_ error: DatabaseError) -> VerifyProblem {
+    private static func problem(_ error: DatabaseError) -> VerifyError {
         if error.lostConnection { return .lost("its database: \(error)") }
         switch error.number {
         // The table was altered since the snapshot, dropped or locked by DDL, or a column, key, tablespace or view's base table is missing.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .redefined(error.text)
         case 1969: return .failed("a read took longer than \(ChecksumSQL.statementSeconds) s, a whole table \(ChecksumSQL.wholeTableSeconds) s")
-        default: return .failed(ServerMessage.withoutValues("\(error)"))
+        default: return .failed(ServerMessageRedactor.withoutValues("\(error)"))
         }
     }
 
     // MARK: Snapshots
 
-    private func prepare() async throws(VerifyProblem) -> VerifyReply {
+    private func prepare() async throws(VerifyError) -> VerifyReply {
         let status = try await query(["SHOW MASTER STATUS"])[0]
         if Int(status["Position"] ?? "") ?? 0 > Self.binlogBytesMax { try await beginBinlogFile() }
         return .done
     }
 
-    private func beginBinlogFile() async throws(VerifyProblem) { _ = try await query(["FLUSH LOCAL BINARY LOGS"]) }
+    private func beginBinlogFile() async throws(VerifyError) { _ = try await query(["FLUSH LOCAL BINARY LOGS"]) }
 
-    private func reached(_ sequence: UInt64, milliseconds: Int) async throws(VerifyProblem) {
+    private func reached(_ sequence: UInt64, milliseconds: Int) async throws(VerifyError) {
         let answer = Answer<Bool>()
         failPendingRequest = { answer.give(.failure(.lost("its part in the verification was cancelled"))) }
         let position = Position(GTID(domain: 0, server: 0, sequence: sequence))
@@ -156,7 +156,7 @@ package import TableChecksums
 
     private static let begin = "START TRANSACTION WITH CONSISTENT SNAPSHOT"
 
-    private func snapshot(atLeast sequence: UInt64) async throws(VerifyProblem) -> VerifyReply {
+    private func snapshot(atLeast sequence: UInt64) async throws(VerifyError) -> VerifyReply {
         try await endSnapshot()
         if sequence > 0 { try await reached(sequence, milliseconds: Self.holdMs) }
         var (isFound, hasNewFile) = (true, false)
@@ -184,9 +184,9 @@ package import TableChecksums
         throw .behind("its commits did not reach transaction \(sequence)")
     }
 
-    private func snapshot(at sequence: UInt64) async throws(VerifyProblem) -> VerifyReply {
+    private func snapshot(at sequence: UInt64) async throws(VerifyError) -> VerifyReply {
         try await endSnapshot()
-        guard let hold = verifier.host.positionHold else { throw .failed("it is not a slave") }
+        guard let hold = verifier.host.applyPause else { throw .failed("it is not a slave") }
         defer {
             context.log.debug("held for a snapshot", ["ms": "\(hold.heldMs)", "at": "\(sequence)"])
             hold.end()
@@ -199,7 +199,7 @@ package import TableChecksums
         return .done
     }
 
-    private func endSnapshot() async throws(VerifyProblem) {
+    private func endSnapshot() async throws(VerifyError) {
         guard hasSnapshot else { return }
         hasSnapshot = false
         _ = try await query(["COMMIT"])
@@ -207,17 +207,17 @@ package import TableChecksums
 
     // MARK: Tables
 
-    private func read(_ name: TableName, _ sql: (ChecksumSQL) -> String?) async throws(VerifyProblem) -> VerifyReply {
+    private func read(_ name: TableName, _ sql: (ChecksumSQL) -> String?) async throws(VerifyError) -> VerifyReply {
         guard hasSnapshot, let lastTable, lastTable.name == name, let statement = sql(ChecksumSQL(name, lastTable.shape)) else {
             throw .failed("invalid read request: no open snapshot, or the table or key range does not match")
         }
         return VerifyReply(rows: try await query([statement, Self.releaseTable])[0].rows)
     }
 
-    private func shape(_ name: TableName, atLeast sequence: UInt64) async throws(VerifyProblem) -> VerifyReply {
+    private func shape(_ name: TableName, atLeast sequence: UInt64) async throws(VerifyError) -> VerifyReply {
         if sequence > context.applied.value.sequence { try await reached(sequence, milliseconds: Self.shapeWaitMs) }
-        let shape: TableShape?
-        do throws(VerifyProblem) {
+        let shape: TableSchema?
+        do throws(VerifyError) {
             shape = name.table == nil ? try await database(name) : try await table(name)
         } catch .redefined {
             // A table that is dropped during the query is reported as missing.
@@ -228,27 +228,28 @@ package import TableChecksums
         return VerifyReply(shape, sequence: Position(list: position.first ?? "")?.sequence ?? 0)
     }
 
-    private func database(_ name: TableName) async throws(VerifyProblem) -> TableShape? {
-        TableShape(kind: .database, definition: try await query([DefinitionSQL.definition(name, .database)])[0].rows.first?.last.flatMap { $0 } ?? "")
+    private func database(_ name: TableName) async throws(VerifyError) -> TableSchema? {
+        TableSchema(
+            kind: .database, definition: try await query([SchemaQueries.definition(name, .database)])[0].rows.first?.last.flatMap { $0 } ?? "")
     }
 
-    private func table(_ name: TableName) async throws(VerifyProblem) -> TableShape? {
+    private func table(_ name: TableName) async throws(VerifyError) -> TableSchema? {
         let statements = [
-            DefinitionSQL.kind(name), DefinitionSQL.columns(name), DefinitionSQL.uniqueKeys(name), DefinitionSQL.definition(name, .table),
+            SchemaQueries.kind(name), SchemaQueries.columns(name), SchemaQueries.uniqueKeys(name), SchemaQueries.definition(name, .table),
         ]
         let found = try await query(statements + (hasSnapshot ? [Self.releaseTable] : []))
-        guard let head = found[0].rows.first, let kind = head[0].flatMap(TableShape.Kind.init(rawValue:)) else { return nil }
+        guard let head = found[0].rows.first, let kind = head[0].flatMap(TableSchema.Kind.init(rawValue:)) else { return nil }
         var definition = Self.field(found[3], 1)
-        if kind == .sequence { definition = Self.field(try await query([DefinitionSQL.definition(name, kind)])[0], 1) }
+        if kind == .sequence { definition = Self.field(try await query([SchemaQueries.definition(name, kind)])[0], 1) }
         guard definition.utf8.count <= Self.definitionBytesMax else {
             throw .failed("its definition is longer than \(Self.definitionBytesMax) bytes")
         }
         let columns = found[1].rows.map { row in
-            ColumnShape(name: row[0] ?? "", type: (row[1] ?? "").lowercased(), characterSet: row[2], collation: row[3])
+            ColumnSchema(name: row[0] ?? "", type: (row[1] ?? "").lowercased(), characterSet: row[2], collation: row[3])
         }
         let (index, key) = Self.key(found[2].rows, columns)
-        return TableShape(
-            kind: kind, definition: DefinitionSQL.withoutCounter(definition), engine: head[1] ?? "", isTransactional: head[2] == "YES",
+        return TableSchema(
+            kind: kind, definition: SchemaQueries.withoutAutoIncrement(definition), engine: head[1] ?? "", isTransactional: head[2] == "YES",
             columns: columns,
             index: index, key: key)
     }
@@ -258,9 +259,9 @@ package import TableChecksums
     }
 
     /// Returns the first unique index whose columns are all suitable for chunking.
-    private static func key(_ rows: [[String?]], _ columns: [ColumnShape]) -> (String, [ColumnShape]) {
+    private static func key(_ rows: [[String?]], _ columns: [ColumnSchema]) -> (String, [ColumnSchema]) {
         let byName = Dictionary(columns.map { ($0.name, $0) }) { first, _ in first }
-        var indexes: [(name: String, columns: [ColumnShape?])] = []
+        var indexes: [(name: String, columns: [ColumnSchema?])] = []
         for row in rows {
             let name = row[0] ?? ""
             if indexes.last?.name != name { indexes.append((name, [])) }

@@ -204,7 +204,7 @@ extension Console {
     }
 
     private mutating func send(_ request: [UInt8], format: OutputFormat) {
-        if let reason = session?.reasonGone() {
+        if let reason = session?.disconnectReason() {
             lost(reason)
             if isInteractive, connect() { reportNewSession() }
             failures += 1
@@ -216,7 +216,7 @@ extension Console {
         }
         guard let session else { return }
         var outcome = NodeSession.Outcome.succeeded
-        let isCancelled = PromptLine.shared.running(cancel: session.breaker) {
+        let isCancelled = PromptLine.shared.running(cancel: session.interrupter) {
             outcome = self.session?.run(request, format: format, out: out, errors: errors) ?? outcome
         }
         switch outcome {
@@ -245,7 +245,7 @@ extension Console {
         return session != nil
     }
 
-    private mutating func reach(_ place: NodePlace) -> Bool {
+    private mutating func reach(_ place: NodeEndpoint) -> Bool {
         do {
             session = try NodeSession.open(place, options.tls)
         } catch {

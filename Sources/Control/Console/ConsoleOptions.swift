@@ -3,7 +3,7 @@ package import ClusterModel
 /// The options of a console session.
 package struct ConsoleOptions: Sendable {
     /// The node to connect to.
-    package var place: NodePlace
+    package var place: NodeEndpoint
     /// The SQL to run before exiting. Each element may contain several statements. If empty, statements are read from standard input.
     package var statements: [String]
     /// If nil, the format is `table` on a terminal and `tsv` otherwise.
@@ -22,7 +22,7 @@ package struct ConsoleOptions: Sendable {
     package var insideNode: Bool
 
     package init(
-        place: NodePlace, statements: [String] = [], format: OutputFormat? = nil, user: String? = nil, password: String? = nil,
+        place: NodeEndpoint, statements: [String] = [], format: OutputFormat? = nil, user: String? = nil, password: String? = nil,
         goesOn: Bool = false, insideNode: Bool = false
     ) {
         self.place = place

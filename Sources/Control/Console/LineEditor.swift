@@ -8,7 +8,7 @@ struct LineEditor {
     private let historyPath: String?
 
     init() {
-        PromptLine.readsKeys()
+        PromptLine.installKeyReader()
         // Without a UTF-8 locale, libedit would split characters into bytes.
         setlocale(LC_CTYPE, "")
         if String(cString: nl_langinfo(Int32(CODESET))) != "UTF-8" { setlocale(LC_CTYPE, "C.UTF-8") }

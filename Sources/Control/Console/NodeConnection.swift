@@ -32,17 +32,17 @@ final class NodeConnection {
     deinit { Glibc.close(descriptor) }
 
     /// A closure with which another thread can shut down the connection and so interrupt `receive`.
-    var breaker: @Sendable () -> Void { { [descriptor] in shutdown(descriptor, Int32(SHUT_RDWR)) } }
+    var interrupter: @Sendable () -> Void { { [descriptor] in shutdown(descriptor, Int32(SHUT_RDWR)) } }
 
     /// - Parameter tls: Applies only to a TCP address. The Unix socket in a data directory needs no TLS.
-    static func open(_ place: NodePlace, _ tls: ConsoleTLS?) throws(Failure) -> NodeConnection {
+    static func open(_ place: NodeEndpoint, _ tls: ConsoleTLS?) throws(Failure) -> NodeConnection {
         switch place {
         case .address(let address):
             let connection = try open(address)
             if let tls { try connection.secure(by: tls, host: address.host) }
             return connection
         case .folder(let path):
-            let descriptor = ddb_connect_in(path, NodePlace.socketName)
+            let descriptor = ddb_connect_in(path, NodeEndpoint.socketName)
             guard descriptor >= 0 else { throw Failure(code: errno) }
             return NodeConnection(descriptor: descriptor)
         }
@@ -159,7 +159,7 @@ final class NodeConnection {
     }
 
     /// Returns any unsolicited data, which the node sends only before it closes, or nil if the connection is still open. Call only between requests.
-    func lastWords() -> [UInt8]? {
+    func unsolicitedData() -> [UInt8]? {
         var words: [UInt8] = []
         while words.count < 4096 {
             let count = chunk.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT)) }

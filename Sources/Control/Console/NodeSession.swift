@@ -20,18 +20,18 @@ struct NodeSession {
     /// Whether the node replies in JSON, which is copied to the output unchanged.
     private(set) var isJSON = false
 
-    static func open(_ place: NodePlace, _ tls: ConsoleTLS?) throws(NodeConnection.Failure) -> NodeSession {
+    static func open(_ place: NodeEndpoint, _ tls: ConsoleTLS?) throws(NodeConnection.Failure) -> NodeSession {
         NodeSession(connection: try NodeConnection.open(place, tls))
     }
 
     private init(connection: NodeConnection) { self.connection = connection }
 
     /// A closure that interrupts the running statement by closing the connection.
-    var breaker: @Sendable () -> Void { connection.breaker }
+    var interrupter: @Sendable () -> Void { connection.interrupter }
 
     /// Returns the reason if the connection failed or was closed while idle, and otherwise nil.
-    func reasonGone() -> String? {
-        guard let words = connection.lastWords() else { return nil }
+    func disconnectReason() -> String? {
+        guard let words = connection.unsolicitedData() else { return nil }
         let line = DisplayText(words.prefix { $0 != 0x0A })
         return line.bytes.isEmpty ? "the node closed it" : String(decoding: line.bytes, as: UTF8.self)
     }
@@ -82,7 +82,7 @@ struct NodeSession {
         while true {
             while let event = try nextEvent() {
                 show(event)
-                if event.endsAnswer { return event.isError ? .failed : .succeeded }
+                if event.endsResponse { return event.isError ? .failed : .succeeded }
             }
             try connection.receive { reader.append($0) }
         }
@@ -92,11 +92,11 @@ struct NodeSession {
         do {
             return try reader.next()
         } catch {
-            throw NodeConnection.Failure(Self.words(for: error))
+            throw NodeConnection.Failure(Self.explanation(for: error))
         }
     }
 
-    private static func words(for error: ReplyReadError) -> String {
+    private static func explanation(for error: ReplyReadError) -> String {
         switch error {
         case .lineTooLong: "a row is longer than \(lineBytesMax >> 20) MiB, the console's limit"
         case .unintelligible(let head): "the server is not a ddbnode node: it sent '\(String(decoding: DisplayText(head).bytes, as: UTF8.self))'"

@@ -79,7 +79,7 @@ package final class PromptLine: Sendable {
     // MARK: The console's thread
 
     /// Installs the key reader. Call before any other libedit function, because libedit checks for a custom reader only once.
-    static func readsKeys() { rl_getc_function = { _ in PromptLine.shared.nextKey() } }
+    static func installKeyReader() { rl_getc_function = { _ in PromptLine.shared.nextKey() } }
 
     /// The result of reading a line.
     enum Line: Equatable {

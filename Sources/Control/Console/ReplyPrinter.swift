@@ -36,8 +36,8 @@ struct ReplyPrinter {
 
     private func showOK(_ pairs: ReplyPairs, _ elapsed: Duration) {
         guard isHumanReadable, let affected = pairs["affected"] else {
-            let words = pairs.all.map { $0.value.isEmpty ? $0.key : "\($0.key)=\($0.value)" }
-            return out.write((["OK"] + words).joined(separator: " ") + "\n")
+            let explanation = pairs.all.map { $0.value.isEmpty ? $0.key : "\($0.key)=\($0.value)" }
+            return out.write((["OK"] + explanation).joined(separator: " ") + "\n")
         }
         var parts = ["\(Words.count(affected, "row", "rows")) affected (\(Words.seconds(elapsed)))"]
         if let id = pairs["insert_id"], id != "0" { parts.append("insert id \(id)") }
@@ -94,7 +94,7 @@ struct ReplyPrinter {
         guard isHumanReadable else { return }
         let count = rows == 0 ? "empty set" : "\(Words.count(String(rows), "row", "rows")) in set"
         out.write((["\(count) (\(Words.seconds(elapsed)))"] + warnings(pairs)).joined(separator: ", ") + "\n")
-        if table?.hasCut == true { out.write("values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n") }
+        if table?.hasTruncatedValue == true { out.write("values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n") }
         out.write("\n")
     }
 

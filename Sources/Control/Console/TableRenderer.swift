@@ -8,7 +8,7 @@ struct TableRenderer {
     static let valueWidthMax = 512
 
     /// Whether any value was truncated.
-    private(set) var hasCut = false
+    private(set) var hasTruncatedValue = false
 
     private let names: [DisplayText]
     private var held: [[Cell]] = []
@@ -45,7 +45,7 @@ struct TableRenderer {
     private mutating func cell(_ value: [UInt8]?) -> Cell {
         guard let value else { return Cell(text: DisplayText("NULL".utf8), isNumber: false, isNull: true) }
         let text = DisplayText(value, widthMax: Self.valueWidthMax)
-        hasCut = hasCut || text.isCut
+        hasTruncatedValue = hasTruncatedValue || text.isCut
         return Cell(text: text, isNumber: value.looksLikeNumber, isNull: false)
     }
 

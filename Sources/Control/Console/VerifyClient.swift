@@ -4,7 +4,7 @@ import TextProtocol
 /// The options of `ddbnode verify`.
 package struct VerifyOptions: Sendable {
     /// The node that coordinates the verification.
-    package var place: NodePlace
+    package var place: NodeEndpoint
     package var scope: VerifyScope
     /// The output format, which must not be `json`. If nil, it is `table` on a terminal and `tsv` otherwise.
     package var format: OutputFormat?
@@ -14,7 +14,7 @@ package struct VerifyOptions: Sendable {
     /// Nil disables TLS.
     package var tls: ConsoleTLS?
 
-    package init(place: NodePlace, scope: VerifyScope = .all, format: OutputFormat? = nil, user: String? = nil, password: String = "") {
+    package init(place: NodeEndpoint, scope: VerifyScope = .all, format: OutputFormat? = nil, user: String? = nil, password: String = "") {
         self.place = place
         self.scope = scope
         self.format = format
@@ -94,7 +94,7 @@ struct VerifyClient {
                 clearProgress()
                 if case .row(let values) = event, values.count > 4 { counts[values[4].map(Self.text) ?? "", default: 0] += 1 }
                 printer.show(event, after: clock.now - start)
-                if event.endsAnswer { return ended(event) }
+                if event.endsResponse { return ended(event) }
             }
             if let watcher { while !connection.isReadable(within: Self.progressMs) { showProgress(progress(watcher)) } }
             try connection.receive { reader.append($0) }
@@ -121,7 +121,7 @@ struct VerifyClient {
         while true {
             while let event = try next(&reader) {
                 events.append(event)
-                if event.endsAnswer { return events }
+                if event.endsResponse { return events }
             }
             try connection.receive { reader.append($0) }
         }

@@ -31,7 +31,7 @@ final class HTTPConnection: ChannelHandler {
         liftDeadline()
         guard channel.isOpen else { return }
         let most = DescriptorReserve.has(channel.descriptor) ? Self.countMaxInWant : Self.countMax
-        service.httpConnections.enter(self, of: host, placesMax: most) { [channel] _ in channel.close() }
+        service.httpConnections.enter(self, of: host, slotsMax: most) { [channel] _ in channel.close() }
     }
 
     /// For an operator's request, which has limits of its own.
@@ -46,10 +46,10 @@ final class HTTPConnection: ChannelHandler {
     }
 
     private func proceed() {
-        guard request == nil, channel.takesMore, !channel.isFull else { return }
-        do throws(HTTPProblem) { request = try reader.next() } catch {
+        guard request == nil, channel.acceptsWrites, !channel.isFull else { return }
+        do throws(HTTPParseError) { request = try reader.next() } catch {
             channel.pauseReading()
-            return answer(HTTPResponse(error.status, error: error.words))
+            return answer(HTTPResponse(error.status, error: error.explanation))
         }
         guard let request else { return channel.resumeReading() }
         channel.pauseReading()
@@ -92,6 +92,6 @@ final class HTTPConnection: ChannelHandler {
 }
 
 extension HTTPResponse {
-    init(_ status: HTTPStatus, _ document: Document) { self.init(status, type: "application/json", body: document.bytes + [0x0a]) }
-    init(_ status: HTTPStatus, error words: String) { self.init(status, .object([("error", .text(words))])) }
+    init(_ status: HTTPStatus, _ document: JSONValueTree) { self.init(status, type: "application/json", body: document.bytes + [0x0a]) }
+    init(_ status: HTTPStatus, error explanation: String) { self.init(status, .object([("error", .text(explanation))])) }
 }

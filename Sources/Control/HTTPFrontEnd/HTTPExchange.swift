@@ -14,12 +14,12 @@ struct HTTPExchange {
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; img-src data:; connect-src 'self'; frame-ancestors 'none'"
 
-    let door: HTTPDoor
+    let door: HTTPAcceptor
     let connection: HTTPConnection
     let request: HTTPRequest
     var service: ClientService { door.service }
 
-    init(_ door: HTTPDoor, _ connection: HTTPConnection, _ request: HTTPRequest) {
+    init(_ door: HTTPAcceptor, _ connection: HTTPConnection, _ request: HTTPRequest) {
         (self.door, self.connection, self.request) = (door, connection, request)
     }
 
@@ -39,13 +39,13 @@ struct HTTPExchange {
             let type = "text/plain; version=0.0.4; charset=utf-8"
             allowing(looking) { tell({ $0.metrics }, as: { HTTPResponse(.ok, type: type, body: $0.bytes) }) }
         case "/cluster": allowing(looking) { tell({ $0.cluster }, as: { HTTPResponse(.ok, $0.document(isForOperator: false)) }) }
-        case "/history": allowing(looking) { operating.authorize { _ in tell({ $0.events }, as: { HTTPResponse(.ok, Observer.history($0)) }) } }
+        case "/history": allowing(looking) { operating.authorize { _ in tell({ $0.events }, as: { HTTPResponse(.ok, Monitor.history($0)) }) } }
         case "/live": allowing(["GET"]) { operating.authorize { operating.stream(door.feed, to: $0) } }
         default: refuse(.notFound, "there is nothing here; try /, /primary, /replica, /health, /cluster, /history or /metrics")
         }
     }
 
-    func refuse(_ status: HTTPStatus, _ words: String) { connection.answer(HTTPResponse(status, error: words)) }
+    func refuse(_ status: HTTPStatus, _ explanation: String) { connection.answer(HTTPResponse(status, error: explanation)) }
 
     private func allowing(_ methods: [String], _ body: () -> Void) {
         if methods.contains(request.method) { return body() }
@@ -54,7 +54,9 @@ struct HTTPExchange {
     }
 
     /// The node's own loop finds it out; it is written here.
-    private func tell<Value>(_ source: @escaping @LoopActor @Sendable (Observer) -> Paced<Value>, as response: @escaping (Value) -> HTTPResponse) {
+    private func tell<Value>(
+        _ source: @escaping @LoopActor @Sendable (Monitor) -> SingleFlight<Value>, as response: @escaping (Value) -> HTTPResponse
+    ) {
         var isLate = false
         let timer = service.environment.loop.after(milliseconds: Self.aliveMs) {
             isLate = true

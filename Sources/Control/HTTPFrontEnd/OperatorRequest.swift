@@ -44,7 +44,7 @@ struct OperatorRequest {
     }
 
     private func logIn(then body: @escaping (ClientIdentity) -> Void) {
-        guard !request.isOfOtherSite else { return refuse(.forbidden, "a page of another site has asked for this") }
+        guard !request.isCrossOrigin else { return refuse(.forbidden, "a page of another site has asked for this") }
         let client = ClientIdentity(environment.authenticator, connection.channel)
         connection.abandon = client.disconnected
         if let name = connection.channel.transport?.commonName, environment.settings.tls.isOperator(name) {
@@ -52,7 +52,7 @@ struct OperatorRequest {
             return body(client)
         }
         guard environment.settings.authentication == .accounts else {
-            if client.remoteAddress == nil, request.namesAddress { return body(client) }
+            if client.remoteAddress == nil, request.hasAddressAsHost { return body(client) }
             return refuse(
                 .forbidden, "this node has no accounts, so it is operated from its own machine, at 127.0.0.1, or by a certificate of tls.operators")
         }
@@ -65,14 +65,14 @@ struct OperatorRequest {
     private func refuse(_ status: HTTPStatus, _ message: String) { connection.answer(HTTPResponse(status, error: message)) }
 
     private func refuse(_ error: ReplyError) {
-        let response = HTTPResponse(error.status, error: error.words)
+        let response = HTTPResponse(error.status, error: error.explanation)
         connection.answer(error.status == .unauthorized ? response.with("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response)
     }
 
     // MARK: The dashboard's event stream
 
     func stream(_ feed: LiveFeed, to client: ClientIdentity) {
-        let (mailbox, loop) = (Mailbox(), environment.loop)
+        let (mailbox, loop) = (EventMailbox(), environment.loop)
         var timer: TimerID?
         func checkLater() {
             timer = loop.after(milliseconds: Self.recheckMs) {
@@ -99,9 +99,9 @@ struct OperatorRequest {
         LoopActor.post { isAdded.give(feed.add(mailbox)) }
     }
 
-    private func relay(_ mailbox: Mailbox) {
+    private func relay(_ mailbox: EventMailbox) {
         let channel = connection.channel
-        guard mailbox.isOpen, channel.outboundBytes < Mailbox.bytesMax else { return channel.close() }
+        guard mailbox.isOpen, channel.outboundBytes < EventMailbox.bytesMax else { return channel.close() }
         mailbox.take(
             environment.loop.await { (bytes: [UInt8]) in
                 channel.write(bytes)
@@ -122,7 +122,7 @@ extension ReplyError {
 
 extension AdminResult {
     /// An object for a result with fields, and a list of objects for a table.
-    fileprivate var document: Document {
+    fileprivate var document: JSONValueTree {
         switch presentation {
         case .table(let table): .list(table.rows.map { .object(zip(table.columns, $0).map { ($0, .text($1)) }) })
         case .fields(let fields):

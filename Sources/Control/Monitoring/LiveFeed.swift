@@ -21,7 +21,7 @@ import Telemetry
     /// What is known of one node.
     @LoopActor private final class Source {
         /// Nil for this node.
-        var line: PeerLine?
+        var line: PeerClient?
         var isAsked = false
         var wasAsked = false
         var report: NodeReport?
@@ -31,18 +31,18 @@ import Telemetry
         var wantsTables = true
     }
 
-    private let observer: Observer
+    private let observer: Monitor
     private var context: NodeContext { observer.context }
-    private var watchers: [Mailbox] = []
+    private var watchers: [EventMailbox] = []
     private var sources: [NodeID: Source] = [:]
     /// Nil: nobody watches.
     private var ticks: Int?
     private var told: [String?] = []
 
-    package init(_ observer: Observer) { self.observer = observer }
+    package init(_ observer: Monitor) { self.observer = observer }
 
     /// Until it is closed; false: too many watch already.
-    package func add(_ watcher: Mailbox) -> Bool {
+    package func add(_ watcher: EventMailbox) -> Bool {
         watchers.removeAll { !$0.isOpen }
         guard watchers.count < Self.watchersMax else { return false }
         watchers.append(watcher)
@@ -63,12 +63,12 @@ import Telemetry
             if ticks == 0 { source.wantsTables = true }
             if !source.isAsked { poll(id, source) }
         }
-        tellCluster(onlyNews: false)
+        sendCluster(onlyNews: false)
         context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
     }
 
     private func ask(
-        _ id: NodeID, _ source: Source, _ inquiry: MonitoringRequest, milliseconds: Int = Observer.reportMs,
+        _ id: NodeID, _ source: Source, _ inquiry: MonitoringRequest, milliseconds: Int = Monitor.reportMs,
         done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void
     ) {
         guard id != context.id else { return observer.answer(inquiry, of: "\(id)", done: done) }
@@ -79,9 +79,9 @@ import Telemetry
 
     private func poll(_ id: NodeID, _ source: Source) {
         source.isAsked = true
-        ask(id, source, .report, milliseconds: source.report == nil ? Observer.reportMs : Self.answerMs) { [self] rows in
+        ask(id, source, .report, milliseconds: source.report == nil ? Monitor.reportMs : Self.answerMs) { [self] rows in
             (source.isAsked, source.wasAsked, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
-            if id != context.id { tellCluster(onlyNews: true) }
+            if id != context.id { sendCluster(onlyNews: true) }
             // It may be elsewhere next time.
             guard let report = source.report else { return source.line.take()?.close() ?? () }
             if report.lastEvent != source.lastEvent { fetchEvents(id, source, upTo: report.lastEvent) }
@@ -93,8 +93,8 @@ import Telemetry
         ask(id, source, .events) { [self] rows in
             guard let rows else { return }
             (source.events, source.lastEvent) = (rows, last)
-            let all: Observer.Answers = sources.map { ($0, $1.events) }
-            send("history") { Observer.history(all) }
+            let all: Monitor.Answers = sources.map { ($0, $1.events) }
+            send("history") { Monitor.history(all) }
         }
     }
 
@@ -109,10 +109,10 @@ import Telemetry
         ask(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0 { send("digests", of: id, rows) } }
     }
 
-    private func tellCluster(onlyNews: Bool) {
+    private func sendCluster(onlyNews: Bool) {
         guard sources.values.allSatisfy(\.wasAsked) else { return send("waiting") { .flag(true) } }
         let picture = observer.picture(sources.filter { $0.key != context.id }.compactMap(\.value.report))
-        let news = [picture.verdict.words] + sources.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
+        let news = [picture.verdict.explanation] + sources.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
         guard !onlyNews || news != told else { return }
         told = news
         send("cluster") { picture.document(isForOperator: true) }
@@ -123,7 +123,7 @@ import Telemetry
     }
 
     /// It is written on the loop of HTTP. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
-    private func send(_ name: String, _ document: @escaping @Sendable () -> Document) {
+    private func send(_ name: String, _ document: @escaping @Sendable () -> JSONValueTree) {
         observer.host.clients.serveHTTP { [watchers] _ in
             let bytes = Array("event: \(name)\ndata: ".utf8) + document().bytes + [0x0a, 0x0a]
             for watcher in watchers { watcher.add(bytes) }

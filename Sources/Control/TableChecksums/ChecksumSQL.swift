@@ -3,9 +3,9 @@ import ClusterModel
 /// The statements that a node runs to checksum a table. Every node runs the same ones locally, so only a few bytes cross the network.
 package struct ChecksumSQL: Sendable {
     private let name: TableName
-    private let shape: TableShape
+    private let shape: TableSchema
 
-    package init(_ name: TableName, _ shape: TableShape) {
+    package init(_ name: TableName, _ shape: TableSchema) {
         self.name = name
         self.shape = shape
     }
@@ -69,7 +69,7 @@ package struct ChecksumSQL: Sendable {
     }
 
     /// `(a > x OR (a = x AND b > y))`, and with `<=` in the last column for an upper bound.
-    private func comparison(_ literals: ArraySlice<String>, _ columns: ArraySlice<ColumnShape>, _ isLower: Bool) -> String {
+    private func comparison(_ literals: ArraySlice<String>, _ columns: ArraySlice<ColumnSchema>, _ isLower: Bool) -> String {
         guard let literal = literals.first, let column = columns.first else { return "1" }
         let name = Quoting.name(column.name)
         if literals.count == 1 { return "\(name)\(isLower ? ">" : "<=")\(literal)" }

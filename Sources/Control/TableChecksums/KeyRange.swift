@@ -18,7 +18,7 @@ package struct KeyRange: Hashable, Sendable {
 }
 
 /// The row count and checksum of a range on one node.
-package struct RangeSum: Hashable, Sendable {
+package struct RangeChecksum: Hashable, Sendable {
     package let rows: Int
     /// The decimal sum of 64 bits of each row's MD5. It is independent of row order, but sensitive to duplicate rows.
     package let sum: String

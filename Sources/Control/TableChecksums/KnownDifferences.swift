@@ -25,7 +25,7 @@ package struct KnownDifferences: Hashable, Sendable {
     }
 
     /// Returns a message for the operator, or nil if none of these nodes is known to differ.
-    package func words(of members: Set<NodeID>) -> String? {
+    package func explanation(of members: Set<NodeID>) -> String? {
         let byNode = Dictionary(grouping: all.filter { members.contains($0.node) }.sorted(), by: \.node).sorted { $0.key < $1.key }
         guard !byNode.isEmpty else { return nil }
         let nodes = byNode.map { node, found in

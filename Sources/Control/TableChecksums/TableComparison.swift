@@ -57,7 +57,7 @@ package struct TableComparison: Sendable {
     package var size: ChunkSize
     /// The number of the reference node's rows compared so far.
     package private(set) var rowsCompared = 0
-    package private(set) var findings: [NodeID: Findings] = [:]
+    package private(set) var findings: [NodeID: RowDifferences] = [:]
 
     /// `others` are compared with `reference`.
     package init(reference: NodeID, others: [NodeID], isKeyed: Bool, size: ChunkSize = ChunkSize()) {
@@ -97,7 +97,7 @@ package struct TableComparison: Sendable {
         }
     }
 
-    package mutating func summed(_ sums: [NodeID: RangeSum]) -> Action {
+    package mutating func summed(_ sums: [NodeID: RangeChecksum]) -> Action {
         switch state {
         case .summing(let range, _):
             rowsCompared += sums[reference]?.rows ?? 0
@@ -115,7 +115,7 @@ package struct TableComparison: Sendable {
         lists += 1
         for node in nodes {
             guard let wanted = rows[reference], let here = rows[node] else { continue }
-            findings[node, default: Findings()].compare(wanted, here)
+            findings[node, default: RowDifferences()].compare(wanted, here)
             if max(wanted.count, here.count) >= Self.listedRowsMax { findings[node]?.isCut = true }
         }
         guard lists < Self.listsMax else { return giveUp() }
@@ -124,12 +124,12 @@ package struct TableComparison: Sendable {
 
     // MARK: Steps
 
-    private mutating func compareSums(_ range: KeyRange, _ nodes: [NodeID], _ sums: [NodeID: RangeSum]) {
+    private mutating func compareSums(_ range: KeyRange, _ nodes: [NodeID], _ sums: [NodeID: RangeChecksum]) {
         guard let wanted = sums[reference] else { return }
         let differing = nodes.filter { node in sums[node].map { $0 != wanted } ?? false }
         guard !differing.isEmpty else { return }
         guard isKeyed else {
-            for node in differing { findings[node, default: Findings()].counts = (sums[node]?.rows ?? 0, wanted.rows) }
+            for node in differing { findings[node, default: RowDifferences()].counts = (sums[node]?.rows ?? 0, wanted.rows) }
             return
         }
         var (fullest, rows) = (reference, wanted.rows)

@@ -34,9 +34,9 @@ package struct VerifyReply: Hashable, Sendable {
         return parts.isEmpty || parts.count != firstRow.count ? nil : Key(parts)
     }
 
-    package var sum: RangeSum? {
+    package var sum: RangeChecksum? {
         guard let rows = field(0).flatMap({ Int($0) }) else { return nil }
-        return RangeSum(rows: rows, sum: field(1) ?? "0")
+        return RangeChecksum(rows: rows, sum: field(1) ?? "0")
     }
 
     package var digests: [RowDigest] {
@@ -51,7 +51,7 @@ package struct VerifyReply: Hashable, Sendable {
 
     /// The first row has the kind, engine, transaction support, index, definition and node position. Rows for columns, then key columns,
     /// follow.
-    package init(_ shape: TableShape?, sequence: UInt64) {
+    package init(_ shape: TableSchema?, sequence: UInt64) {
         guard let shape else {
             rows = [[nil, nil, nil, nil, nil, String(sequence)]]
             return
@@ -65,15 +65,15 @@ package struct VerifyReply: Hashable, Sendable {
     }
 
     /// Nil if the table does not exist.
-    package var shape: TableShape? {
-        guard let kind = field(0).flatMap(TableShape.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
-        func columns(_ mark: String) -> [ColumnShape] {
+    package var shape: TableSchema? {
+        guard let kind = field(0).flatMap(TableSchema.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
+        func columns(_ mark: String) -> [ColumnSchema] {
             rows.dropFirst().compactMap { row in
                 guard row.count == 5, row[0] == mark, let name = row[1], let type = row[2] else { return nil }
-                return ColumnShape(name: name, type: type, characterSet: row[3], collation: row[4])
+                return ColumnSchema(name: name, type: type, characterSet: row[3], collation: row[4])
             }
         }
-        return TableShape(
+        return TableSchema(
             kind: kind, definition: field(4) ?? "", engine: field(1) ?? "", isTransactional: field(2) == "1", columns: columns("c"),
             index: field(3) ?? "", key: columns("k"))
     }

@@ -8,7 +8,7 @@ package struct DigestTable: Sendable {
 
     private struct Entry {
         let text: String
-        var tally = StatementTally()
+        var tally = StatementCounters()
     }
 
     private var entries: [Entry] = []

@@ -1,7 +1,7 @@
 /// Metrics in Prometheus' text format, their names behind `ddbnode_`. Source: prometheus.io/docs/instrumenting/exposition_formats.
 package struct Exposition {
     /// Of a histogram's buckets, those at 1, 2.5 and 5 of each decade from 100 µs to 100 s are told.
-    private static let told: [String?] = Durations.bounds.enumerated().map { index, bound in
+    private static let told: [String?] = LatencyHistogram.bounds.enumerated().map { index, bound in
         [0, 4, 7].contains(index % 10) && (100...100_000_000).contains(bound) ? "le=\"\(number(Double(bound) / 1e6))\"} " : nil
     }
 
@@ -30,7 +30,7 @@ package struct Exposition {
         family(name + "_total", "counter", help, values.map { ($0.labels, "\($0.value)") })
     }
 
-    package mutating func histograms(_ name: String, _ help: String, _ values: [(labels: String, value: Durations)]) {
+    package mutating func histograms(_ name: String, _ help: String, _ values: [(labels: String, value: LatencyHistogram)]) {
         family(name + "_seconds", "histogram", help, [])
         for (labels, durations) in values {
             let bucket = "ddbnode_\(name)_seconds_bucket{" + (labels.isEmpty ? "" : labels + ",")

@@ -28,9 +28,9 @@ package struct Incident: Hashable, Sendable {
 
     private var sortedDetails: [(key: String, value: String)] { details.filter { $0.key != "summary" }.sorted { $0.key < $1.key } }
 
-    package var document: Document { document(summary) }
+    package var document: JSONValueTree { document(summary) }
 
-    private func document(_ summary: String) -> Document {
+    private func document(_ summary: String) -> JSONValueTree {
         .object([
             ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(what)), ("summary", .text(summary)),
             ("details", .object(sortedDetails.map { ($0, .text($1)) })),
@@ -38,7 +38,7 @@ package struct Incident: Hashable, Sendable {
     }
 
     /// What several nodes have on record, each once, the oldest first. A change of master is told with what was taken back for it.
-    package static func history(_ incidents: [Incident]) -> Document {
+    package static func history(_ incidents: [Incident]) -> JSONValueTree {
         var seen: Set<Incident> = []
         let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
         let changes = all.filter { $0.what == failover || $0.what == switchover }

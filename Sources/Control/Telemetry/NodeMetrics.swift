@@ -4,8 +4,8 @@ import ClusterModel
 package struct NodeMetrics: Sendable {
     package var cluster = ""
     package var node = NodeReport()
-    package var measures = Measures()
-    package var loops: [(name: String, measures: LoopMeasures)] = []
+    package var measures = NodeCounters()
+    package var loops: [(name: String, measures: LoopCounters)] = []
     /// A master's: whether it has heard each member lately.
     package var members: [(id: String, isUp: Bool)] = []
     package var sequence = 0
@@ -86,7 +86,7 @@ package struct NodeMetrics: Sendable {
     }
 
     private func tellClients(_ out: inout Exposition) {
-        let all = loops.reduce(into: LoopMeasures()) { $0.add($1.measures) }
+        let all = loops.reduce(into: LoopCounters()) { $0.add($1.measures) }
         let groups = StatementGroup.allCases.map { (label("class", $0.word), all.statements[$0.rawValue]) }
         out.histograms("statement_duration", "Statements of this node's clients, until their reply's end.", groups.map { ($0, $1.durations) })
         out.counters("statement_errors", "Those that failed or were refused.", groups.map { ($0, $1.errors) })

@@ -43,7 +43,7 @@ package struct NodeReport: Equatable, Sendable {
     package var isWitness: Bool { role == .witness }
 
     /// What a probe is told besides its status, by Patroni's names.
-    package var document: Document {
+    package var document: JSONValueTree {
         .object([
             ("name", .text("\(id)")), ("role", .text(isMaster ? "primary" : isWitness ? "witness" : "replica")),
             ("state", .text(isServing ? "running" : "\(state)")), ("replication_state", .text(isMaster ? nil : "\(state)")),

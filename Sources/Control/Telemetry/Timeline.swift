@@ -4,14 +4,14 @@ package struct Timeline: Sendable {
     private static let samplesMax = 3_600_000 / everyMs
 
     private var samples: [(atMs: Int, values: [Int?])] = []
-    private var before: (nowMs: Int, statements: StatementTally, sequence: UInt64?)?
+    private var before: (nowMs: Int, statements: StatementCounters, sequence: UInt64?)?
 
     package init() {}
 
     /// - Parameters:
     ///   - statements: all since the start.
     ///   - sequence: of the last transaction that is applied; nil: the node does not serve.
-    package mutating func add(_ statements: StatementTally, sequence: UInt64?, lagMs: Int?, nowMs: Int, wallMs: Int) {
+    package mutating func add(_ statements: StatementCounters, sequence: UInt64?, lagMs: Int?, nowMs: Int, wallMs: Int) {
         defer { before = (nowMs, statements, sequence) }
         guard let before, before.nowMs < nowMs else { return }
         let times = statements.durations.since(before.statements.durations)

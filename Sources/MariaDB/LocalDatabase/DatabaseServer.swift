@@ -61,7 +61,7 @@ import TLS
     private let event: @LoopActor (Event) -> Void
     private var server: PrivateServer?
     private var watch: MariaDBConnection?
-    private var opening: Opening?
+    private var opening: ConnectAttempt?
     private var isStopped = false
     /// Of a server that does not take connections yet.
     private var startingPID: Int32?
@@ -93,7 +93,7 @@ import TLS
         self.event = event
         self.log = log
         pidFile = directory + "/mariadb/mariadb.pid"
-        tls = try? DatabaseTLS(isBelieved: settings.database.mode == .private)
+        tls = try? DatabaseTLS(isTrustedByServer: settings.database.mode == .private)
         switch settings.database.mode {
         case .private:
             // The prefix satisfies password validation plugins, which an adopted database may have installed.
@@ -169,19 +169,19 @@ import TLS
     package func neverRestart() { server?.neverRestart() }
 
     /// The server lets the node tell where a client is, and matches accounts by that; else all clients count as the node.
-    package private(set) lazy var hearsOfClients = settings.mode == .private
+    package private(set) lazy var acceptsProxyHeaders = settings.mode == .private
 
     /// - Parameter networks: an external server's `proxy_protocol_networks`: who may tell; `localhost` is whoever comes by its socket.
-    package func mayTellOfClients(_ networks: String) {
+    package func setProxyNetworks(_ networks: String) {
         let listed = networks.split { $0 == "," || $0 == " " }
         let names: Set<Substring> = settings.socket != nil ? ["*", "localhost"] : settings.host == "127.0.0.1" ? ["*", "127.0.0.1"] : ["*"]
-        hearsOfClients = listed.contains(where: names.contains)
+        acceptsProxyHeaders = listed.contains(where: names.contains)
     }
 
     /// As an account that wants TLS reaches it.
-    private var secure: (@Sendable (TransportAgreement) throws(TransportError) -> any Transport)? {
+    private var secure: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)? {
         guard let tls else { return nil }
-        return { (client: TransportAgreement) throws(TransportError) -> any Transport in try tls.transport(like: client) }
+        return { (client: NegotiatedTLS) throws(TransportError) -> any Transport in try tls.transport(like: client) }
     }
 
     // MARK: Targets
@@ -207,7 +207,7 @@ import TLS
     package func client(setup: [String], multiStatements: Bool) -> DatabaseTarget? {
         endpoint.map {
             var target = DatabaseTarget(endpoint: $0, account: clientAccount, setup: setup, multiStatements: multiStatements)
-            target.takesProxyHeader = hearsOfClients
+            target.acceptsProxyHeader = acceptsProxyHeaders
             target.secure = secure
             return target
         }
@@ -225,7 +225,7 @@ import TLS
         case .orphanStopped(let pid): log.warning("a database left behind by an earlier run was stopped", ["pid": "\(pid)"])
         case .starting(let pid):
             log.info("database starting", ["pid": "\(pid)"])
-            tellStarting(pid)
+            logSlowStart(pid)
         case .ready(let server):
             startingPID = nil
             endpoint = .socket(server.socket)
@@ -236,14 +236,14 @@ import TLS
             log.error(
                 "database died",
                 [
-                    "how": exit.words, "restart_ms": exit.restartInMs.map { "\($0)" } ?? "-", "failures": "\(exit.failuresInARow)",
+                    "how": exit.explanation, "restart_ms": exit.restartInMs.map { "\($0)" } ?? "-", "failures": "\(exit.failuresInARow)",
                     "log": exit.lastLogLines.suffix(3).joined(separator: " | "),
                 ])
             crashes += 1
             startedAfterCrash = true
             // What the server logs may hold SQL.
-            AuditLog.node.add("database died", [("how", exit.words)])
-            self.event(.down("it \(exit.words)" + (exit.restartInMs == nil ? "" : "; it is started again")))
+            AuditLog.node.add("database died", [("how", exit.explanation)])
+            self.event(.down("it \(exit.explanation)" + (exit.restartInMs == nil ? "" : "; it is started again")))
         case .failed(let problem):
             (endpoint, startingPID) = (nil, nil)
             self.event(.failed(problem.description))
@@ -256,12 +256,12 @@ import TLS
     }
 
     /// A recovery may take long, and is not to pass for a node that hangs.
-    private func tellStarting(_ pid: Int32) {
+    private func logSlowStart(_ pid: Int32) {
         startingPID = pid
         loop.after(milliseconds: Self.startTellsMs) { [weak self] in
             guard let self, self.startingPID == pid, !self.isStopped else { return }
             self.log.warning("the database is still starting; mariadb.log in the data folder tells what it does", ["pid": "\(pid)"])
-            self.tellStarting(pid)
+            self.logSlowStart(pid)
         }
     }
 

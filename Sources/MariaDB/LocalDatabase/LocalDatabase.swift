@@ -49,7 +49,7 @@ package import NodeConfig
     /// Finds out whether an external server accepts PROXY headers from the node.
     package func detectProxyProtocol(_ done: @escaping @LoopActor () -> Void) {
         control.query("SELECT @@GLOBAL.proxy_protocol_networks") { [self] result in
-            if case .success(let found) = result { server?.mayTellOfClients(found.first ?? "") }
+            if case .success(let found) = result { server?.setProxyNetworks(found.first ?? "") }
             done()
         }
     }

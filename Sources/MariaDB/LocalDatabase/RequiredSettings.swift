@@ -14,7 +14,7 @@ package struct RequiredSettings: Equatable {
     package var isPrivate: Bool
     /// The number of connections that the node and its pool may need.
     package var connectionsMin = 0
-    package var passesOverRows = false
+    package var skipsRowErrors = false
 
     package init(isMaster: Bool, serverID: UInt32 = 0, holdsCommits: Bool? = nil, isPrivate: Bool, connectionsMin: Int = 0) {
         (self.isMaster, self.serverID, self.holdsCommits, self.isPrivate) = (isMaster, serverID, holdsCommits, isPrivate)
@@ -99,7 +99,7 @@ package struct RequiredSettings: Equatable {
             Setting("gtid_domain_id", "0", .always, "the log must have one order"),
             Setting("log_slave_updates", "1", [.start, .check], "a promoted slave ships its own binlog"),
             Setting("encrypt_binlog", "0", .check, "the node reads binlog files"),
-            Setting("slave_exec_mode", passesOverRows ? "IDEMPOTENT" : "STRICT", .watch, "nodes must not diverge silently"),
+            Setting("slave_exec_mode", skipsRowErrors ? "IDEMPOTENT" : "STRICT", .watch, "nodes must not diverge silently"),
         ]
         let own: [Setting] = [
             Setting("max_connections", atLeast: connectionsMin, ifPrivate, "the node and its clients need that many"),

@@ -19,7 +19,7 @@ package final class ControlConnection {
     private var busy = false
     /// Other control connections that receive every change of target from this one.
     package var besides: [ControlConnection] = []
-    private var opening: Opening?
+    private var opening: ConnectAttempt?
 
     package init(_ loop: EventLoop) { self.loop = loop }
 

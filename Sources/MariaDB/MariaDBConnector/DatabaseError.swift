@@ -42,7 +42,7 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     static let clientGone = DatabaseError(1158, "the client did not complete its login")
 
     /// ER_CONNECTION_KILLED
-    static let cannotRepeat = DatabaseError(1927, "this account's login can't be repeated by the node; connect again")
+    static let cannotRepeatLogin = DatabaseError(1927, "this account's login can't be repeated by the node; connect again")
 
     static func unknownHost(_ why: String) -> DatabaseError { DatabaseError(CR_UNKNOWN_HOST, "the database's host: \(why)") }
     static func unreachable(_ path: String, _ why: String) -> DatabaseError {
@@ -59,7 +59,7 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     }
 
     /// Whether the account is valid but has reached its own connection limit (ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED).
-    package var isAccountsLimit: Bool { number == 1203 || number == 1226 }
+    package var isAccountLimit: Bool { number == 1203 || number == 1226 }
 
     /// Whether the cause is the server and not the account: it is unreachable, has too many connections (1040) or is shutting down (1053).
     ///
@@ -67,7 +67,7 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     var isUnreachable: Bool { (2000..<3000).contains(number) && number != CR_SSL_CONNECTION_ERROR || number == 1040 || number == 1053 || wasKilled }
 
     /// ER_QUERY_INTERRUPTED or ER_CONNECTION_KILLED from the server, which says nothing about the account or its password.
-    private var wasKilled: Bool { number == 1317 || number == 1927 && message != Self.cannotRepeat.message }
+    private var wasKilled: Bool { number == 1317 || number == 1927 && message != Self.cannotRepeatLogin.message }
 
     package var text: String { String(decoding: message, as: UTF8.self) }
     package var description: String { "\(number) (\(state)) \(text)" }

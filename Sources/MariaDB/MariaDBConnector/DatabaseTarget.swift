@@ -14,7 +14,7 @@ package struct DatabaseAccount: Hashable, Sendable {
     package var host: String?
     package internal(set) var options: LoginOptions
     /// For an account that requires TLS, the parameters that the client negotiated with the node and the server must see. Otherwise nil.
-    package var agreement: TransportAgreement?
+    package var agreement: NegotiatedTLS?
 
     package init(user: String, password: String, host: String? = nil, options: LoginOptions = LoginOptions()) {
         (self.user, self.password, self.host, self.options) = (user, password, host, options)
@@ -39,7 +39,7 @@ package struct DatabaseAccount: Hashable, Sendable {
     }
 
     /// The account without its login options, which is the key for per-account connection counts.
-    var owner: DatabaseAccount { options.isUsual ? self : with(LoginOptions()) }
+    var owner: DatabaseAccount { options.isAllDefaults ? self : with(LoginOptions()) }
 }
 
 /// The address of a MariaDB server.
@@ -66,22 +66,22 @@ package struct DatabaseTarget: Sendable {
     package var connectTimeoutMs: Int
 
     /// Whether the server accepts a PROXY header from the node and matches accounts against the client address in it.
-    package var takesProxyHeader = false
+    package var acceptsProxyHeader = false
 
     /// Creates the TLS transport for accounts that require encryption. Nil if the server is not reachable over TLS.
-    package var secure: (@Sendable (TransportAgreement) throws(TransportError) -> any Transport)?
+    package var secure: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)?
 
     /// The PROXY header with the client's address, sent before any other data.
     ///
     /// Source: https://www.haproxy.org/download/2.8/doc/proxy-protocol.txt
     var proxyHeader: [UInt8]? {
-        guard takesProxyHeader, let host = account.host else { return nil }
+        guard acceptsProxyHeader, let host = account.host else { return nil }
         let isIPv6 = host.contains(":")
         return Array("PROXY TCP\(isIPv6 ? 6 : 4) \(host) \(isIPv6 ? "::1" : "127.0.0.1") 1 3306\r\n".utf8)
     }
 
     /// `setup`, followed by the statements that the account's login options require.
-    var wholeSetup: [String] { setup + account.options.setup }
+    var fullSetup: [String] { setup + account.options.setup }
 
     package init(
         endpoint: DatabaseEndpoint, account: DatabaseAccount, setup: [String] = [], multiStatements: Bool = false, connectTimeoutMs: Int = 10_000

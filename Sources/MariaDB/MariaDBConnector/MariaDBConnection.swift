@@ -24,7 +24,7 @@ package final class MariaDBConnection: ChannelHandler {
     var relayed: RelayedAnswer?
     /// Whether the account's password has expired and must be changed before any other statement.
     package internal(set) var isExpired = false
-    /// See `ProvenLogin`.
+    /// See `VerifiedLogin`.
     var isByPasswordAlone = false
     let channel: Channel
     private var packets = PacketReader(payloadBytesMax: StatementReply.payloadBytesMax)
@@ -34,7 +34,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// The requests in order. The server's next packet belongs to the first unanswered one.
     private var requests: [Request] = []
     private var answered = 0
-    var preparedHere = PreparedHere()
+    var preparedHere = PreparedStatementCache()
     var fileSequence: UInt8 = 0
     /// Whether the current statement is waiting for more LOAD DATA LOCAL data.
     package internal(set) var isReadingFile = false
@@ -69,20 +69,20 @@ package final class MariaDBConnection: ChannelHandler {
     /// Whether the connection is reserved for its last user. Other sessions get other connections while the pool has free slots.
     package var isReserved = false
     /// Whether a statement left warnings or an error. `SHOW WARNINGS` returns them to any session until a statement uses a table.
-    package var hasMessages = false
+    package var hasDiagnostics = false
     /// Whether a session may have left untracked state. The next user must reset the connection.
     package var isTainted = false
     /// The open transaction, if a client assigned it an ID.
     package var transaction: IdentifiedTransaction?
 
     /// A credential that both the server and the client can derive from a password that the node does not know.
-    package var provenHash: [UInt8]?
+    package var verifiedCredential: [UInt8]?
     /// The pool's privilege generation at the time the connection was opened.
-    var rightsAge: UInt64 = 0
+    var privilegeGeneration: UInt64 = 0
     /// Called once if the connection is lost while no statement is running.
     package var lostWhileIdle: (() -> Void)?
 
-    init(_ loop: EventLoop, _ target: DatabaseTarget, _ login: LoggedIn) throws(SystemError) {
+    init(_ loop: EventLoop, _ target: DatabaseTarget, _ login: AuthenticatedSocket) throws(SystemError) {
         self.loop = loop
         self.target = target
         connectionID = login.connectionID
@@ -128,18 +128,18 @@ package final class MariaDBConnection: ChannelHandler {
     package func renew(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         sqlMode = nil
         variables = [:]
-        (isTainted, hasMessages) = (false, false)
-        preparedHere = PreparedHere()
+        (isTainted, hasDiagnostics) = (false, false)
+        preparedHere = PreparedStatementCache()
         insertIDOwner = nil
         isInsertIDCertain = false
         lastGTID = nil
         lastUser = 0
         isMixed = false
-        let first = FirstAnswer(done)
+        let first = OnceCallback(done)
         send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.heard($0) } })
         // A reset leaves FOUND_ROWS() as it was.
         query("SELECT 1 LIMIT 0") { if case .failure = $0 { first.heard($0) } }
-        let setup = target.wholeSetup
+        let setup = target.fullSetup
         for statement in setup.dropLast() { query(statement) { if case .failure = $0 { first.heard($0) } } }
         query(setup.last ?? "DO 0") { first.heard($0) }
     }
@@ -167,7 +167,7 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     /// Called once when the send buffer has room again. See `isFull`.
-    package var drainedAgain: (() -> Void)?
+    package var onSendBufferDrained: (() -> Void)?
 
     /// Prepares the parser for the reply to the oldest request in flight.
     private func expect() {
@@ -189,7 +189,7 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     /// Returns the active sink and the other sinks queued behind it. The replies for those others go to a `replacement` instead.
-    func disown(_ replacement: () -> any ResultSink<DatabaseError>) -> (
+    func redirectQueuedReplies(_ replacement: () -> any ResultSink<DatabaseError>) -> (
         first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
     ) {
         let first = answered < requests.count ? requests[answered].sink : nil
@@ -222,15 +222,15 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func processNextPacket() throws(PacketError) -> Bool {
-        try packets.handOutPiece(wholeBytesMax: Self.wholeRowBytesMax) { piece in
+        try packets.deliverNextChunk(wholeBytesMax: Self.wholeRowBytesMax) { piece in
             if piece.isFirst, piece.isLast { self.process(piece.bytes) } else { self.process(piece) }
         }
     }
 
-    private func process(_ piece: PayloadPiece) {
+    private func process(_ piece: PayloadChunk) {
         guard answered < requests.count else { return lose(DatabaseError.closed) }
         let sink = requests[answered].sink
-        if sink.takesPieces, reply.isInRows {
+        if sink.acceptsPieces, reply.isInRows {
             sink.piece(piece)
             if sink.isFull { pause() }
             return
@@ -290,7 +290,8 @@ package final class MariaDBConnection: ChannelHandler {
         sink.ended(
             ResultEnd(
                 affected: end.affected, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
-                position: gtid.map { Position($0) }, session: end.session.told, changedSession: end.session.isAny && !isAmbiguous, more: more))
+                position: gtid.map { Position($0) }, session: end.session.told, changedSession: end.session.hasStateChange && !isAmbiguous, more: more
+            ))
     }
 
     /// Advances to the next request after a reply is complete.
@@ -364,8 +365,8 @@ package final class MariaDBConnection: ChannelHandler {
     // MARK: Closing
 
     package func drained() {
-        let callback = drainedAgain
-        drainedAgain = nil
+        let callback = onSendBufferDrained
+        onSendBufferDrained = nil
         callback?()
     }
 

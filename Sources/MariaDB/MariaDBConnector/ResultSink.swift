@@ -22,9 +22,9 @@ package protocol ResultSink<Failure>: AnyObject {
     func columns(_ columns: [ColumnDefinition])
     func row(_ row: borrowing ResultRow)
     /// Receives a piece of a row that is too large for one iteration of the event loop.
-    func piece(_ piece: PayloadPiece)
+    func piece(_ piece: PayloadChunk)
     /// Whether the sink accepts large rows in pieces. Otherwise it receives them whole.
-    var takesPieces: Bool { get }
+    var acceptsPieces: Bool { get }
     /// Whether the producer must pause until it is resumed.
     var isFull: Bool { get }
     /// Receives the parameters and columns of a prepared statement. `ended` follows.
@@ -42,8 +42,8 @@ package protocol ResultSink<Failure>: AnyObject {
 extension ResultSink {
     package func columns(_ columns: [ColumnDefinition]) {}
     package func row(_ row: borrowing ResultRow) {}
-    package func piece(_ piece: PayloadPiece) {}
-    package var takesPieces: Bool { false }
+    package func piece(_ piece: PayloadChunk) {}
+    package var acceptsPieces: Bool { false }
     package var isFull: Bool { false }
     package func prepared(_ statement: PreparedStatement) {}
     package func wantsFile(_ name: [UInt8]) {}

@@ -5,7 +5,7 @@ import ClusterModel
 /// The script has one statement per line and runs with all privileges, regardless of `read_only`. An error stops the script but not the
 /// server, so startup must check the log for one.
 package enum AccountScript {
-    static func text(for accounts: [ServerAccount]) throws(ServerProblem) -> String {
+    static func text(for accounts: [ServerAccount]) throws(MariaDBServerError) -> String {
         var lines = [
             // The accounts are local to this node. Replicating them would overwrite the slaves' own.
             "SET SESSION sql_log_bin = 0;",
@@ -22,11 +22,11 @@ package enum AccountScript {
 
     /// Returns the statements that recreate `accounts`. If `replacing` is false, they restore missing passwords and privileges without ever
     /// dropping the accounts, and leave additional privileges in place.
-    package static func statements(for accounts: [ServerAccount], replacing: Bool = true) throws(ServerProblem) -> [String] {
+    package static func statements(for accounts: [ServerAccount], replacing: Bool = true) throws(MariaDBServerError) -> [String] {
         var statements: [String] = []
         for account in accounts {
-            guard ServerPaths.isSpeakable(account.name), ServerPaths.isSpeakable(account.password),
-                account.privileges.allSatisfy(ServerPaths.isSpeakable)
+            guard ServerPaths.isSafeSingleLine(account.name), ServerPaths.isSafeSingleLine(account.password),
+                account.privileges.allSatisfy(ServerPaths.isSafeSingleLine)
             else { throw .unwritable(what: "the name, password or a privilege of the account \"\(account.name)\"") }
             let user = "\(Quoting.text(account.name))@'localhost'"
             // Any account can replicate a change of its own password. That changes only the first of the two methods, so the node can still

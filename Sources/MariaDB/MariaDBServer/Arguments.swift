@@ -4,8 +4,8 @@ import Glibc
 /// Builds the command lines of the MariaDB programs that the node runs.
 enum Arguments {
     /// The arguments for mariadbd. The last occurrence of an option wins, so the operator's options precede the enforced ones.
-    static func server(_ options: PrivateServerOptions, _ paths: ServerPaths) throws(ServerProblem) -> [String] {
-        for setting in options.extra where !ServerPaths.isSpeakable(setting.name) || setting.value.utf8.contains(0) {
+    static func server(_ options: PrivateServerOptions, _ paths: ServerPaths) throws(MariaDBServerError) -> [String] {
+        for setting in options.extra where !ServerPaths.isSafeSingleLine(setting.name) || setting.value.utf8.contains(0) {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
         // --no-defaults works only as the first argument.
@@ -27,7 +27,7 @@ enum Arguments {
             "--auth-root-authentication-method=socket", "--auth-root-socket-user=root",
             "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0",
             "--innodb-flush-method=nosync", "--sync-frm=0", "--skip-log-bin", "--loose-feedback=OFF",
-        ] + extra.filter(\.shapesFiles).flatMap(\.arguments) + asRoot()
+        ] + extra.filter(\.affectsFileFormat).flatMap(\.arguments) + asRoot()
     }
 
     /// The defaults for the character set and the collation. mariadbd refuses a pair that does not match, so each follows the operator's other one.

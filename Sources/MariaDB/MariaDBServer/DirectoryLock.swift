@@ -6,7 +6,7 @@ import Glibc
 final class DirectoryLock {
     private let descriptor: Int32
 
-    init(_ paths: ServerPaths) throws(ServerProblem) {
+    init(_ paths: ServerPaths) throws(MariaDBServerError) {
         let descriptor = try System.call("open", paths.lock) { open(paths.lock, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
         if flock(descriptor, LOCK_EX | LOCK_NB) != 0 {
             let code = errno

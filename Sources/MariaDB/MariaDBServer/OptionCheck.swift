@@ -8,7 +8,7 @@ package enum OptionCheck {
     ///
     /// - Parameter program: the configured mariadbd, or nil to search the standard directories.
     /// - Throws: if mariadbd is missing or cannot be run.
-    package static func errors(in settings: [ServerSetting], program: String?) throws(ServerProblem) -> [String] {
+    package static func errors(in settings: [ServerSetting], program: String?) throws(MariaDBServerError) -> [String] {
         let program = try ProgramSearch.server(named: program)
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(parent)/ddbnode-check-\(String(repeating: "X", count: 6))".utf8CString)
@@ -28,7 +28,7 @@ package enum OptionCheck {
         }
         let end = child.reap()
         guard end != ChildProcess.success else { return [] }
-        let errors = log.lastLinesAsWritten().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
+        let errors = log.lastLinesUnredacted().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
         return errors.isEmpty ? ["mariadbd \(end)"] : errors
     }
 }

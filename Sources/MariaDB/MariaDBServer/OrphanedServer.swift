@@ -5,7 +5,7 @@ import Glibc
 enum OrphanedServer {
     /// Stops every process that uses these files and returns their PIDs. The caller must hold the directory lock, which proves them
     /// orphaned.
-    static func stopAll(_ paths: ServerPaths, graceMs: UInt64) throws(ServerProblem) -> [Int32] {
+    static func stopAll(_ paths: ServerPaths, graceMs: UInt64) throws(MariaDBServerError) -> [Int32] {
         var stopped: [Int32] = []
         for directory in [paths.data, paths.creating] {
             for pid in processes(workingOn: directory) where try stop(pid, on: directory, graceMs: graceMs) { stopped.append(pid) }
@@ -28,7 +28,7 @@ enum OrphanedServer {
         return stat(directory, &own) == 0 && stat("/proc/\(pid)/cwd", &theirs) == 0 && own.st_dev == theirs.st_dev && own.st_ino == theirs.st_ino
     }
 
-    private static func stop(_ pid: Int32, on directory: String, graceMs: UInt64) throws(ServerProblem) -> Bool {
+    private static func stop(_ pid: Int32, on directory: String, graceMs: UInt64) throws(MariaDBServerError) -> Bool {
         let descriptor = ddb_process_descriptor(pid)
         if descriptor < 0 { return false }
         defer { close(descriptor) }

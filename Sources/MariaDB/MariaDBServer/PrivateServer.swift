@@ -23,7 +23,7 @@ package final class PrivateServer: Sendable {
     package func start() {
         let (options, stopRequest, onEvent) = (options, stopRequest, onEvent)
         let started = SystemThread.run {
-            var life = ServerLife(options: options, stop: stopRequest, report: onEvent)
+            var life = ServerSupervisor(options: options, stop: stopRequest, report: onEvent)
             life.run()
         }
         if let code = started { onEvent(.failed(.system(trying: "start", path: "the database's thread", code: code))) }
@@ -38,5 +38,5 @@ package final class PrivateServer: Sendable {
     }
 
     /// Disables restarts, because a restart must not decide the outcome of waiting commits. An exit then reports `exited` and `stopped`.
-    package func neverRestart() { stopRequest.makeLast() }
+    package func neverRestart() { stopRequest.disableRestart() }
 }

@@ -22,7 +22,7 @@ package struct ServerSetting: Sendable, Equatable {
     /// The name with underscores and without the `loose` prefix.
     var plainName: String { String(name.replacing("-", with: "_").trimmingPrefix("loose_")) }
 
-    var shapesFiles: Bool { Self.fileFormat.contains(plainName) }
+    var affectsFileFormat: Bool { Self.fileFormat.contains(plainName) }
 
     /// The setting on mariadbd's command line.
     var arguments: [String] {

@@ -10,7 +10,7 @@ package struct RunningServer: Sendable, Equatable {
 /// An unexpected exit of the server.
 package struct ServerExit: Sendable, Equatable {
     /// A description of the exit, such as `was killed by signal 9`.
-    package let words: String
+    package let explanation: String
     /// At most 15 lines.
     package let lastLogLines: [String]
     /// The delay until the restart, or nil if there will be none.
@@ -28,6 +28,6 @@ package enum ServerEvent: Sendable, Equatable {
     case starting(pid: Int32)
     case ready(RunningServer)
     case exited(ServerExit)
-    case failed(ServerProblem)
+    case failed(MariaDBServerError)
     case stopped
 }

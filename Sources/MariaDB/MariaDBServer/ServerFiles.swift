@@ -11,12 +11,12 @@ struct ServerFiles {
     var exist: Bool { System.exists(paths.data) }
 
     /// Removes the remains of an interrupted initialization.
-    func removeHalfMade() throws(ServerProblem) {
+    func removeIncomplete() throws(MariaDBServerError) {
         try System.removeTree(paths.creating)
     }
 
     /// Runs the installer in a temporary directory, then syncs the directory and renames it. Returns false if a stop was requested.
-    func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest) throws(ServerProblem) -> Bool {
+    func create(installer: String, _ settings: [ServerSetting], log: ServerLog, stop: StopRequest) throws(MariaDBServerError) -> Bool {
         try checkSpace()
         try System.makeDirectory(paths.creating)
         let child = try ChildProcess(installer, Arguments.installer(settings), in: paths.creating, log: log)
@@ -24,7 +24,7 @@ struct ServerFiles {
         case .exit: break
         case .stop:
             child.end(graceMs: 0)
-            try removeHalfMade()
+            try removeIncomplete()
             return false
         case .timeout, .readable:
             child.end(graceMs: 0)
@@ -42,7 +42,7 @@ struct ServerFiles {
         return true
     }
 
-    private func checkSpace() throws(ServerProblem) {
+    private func checkSpace() throws(MariaDBServerError) {
         var status = statvfs()
         try System.call("read the free space of", paths.directory) { statvfs(paths.directory, &status) }
         let freeMiB = (UInt64(status.f_bavail) * UInt64(status.f_frsize)) >> 20

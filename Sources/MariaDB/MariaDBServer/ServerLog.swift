@@ -14,7 +14,7 @@ final class ServerLog {
     /// The offset at which this run's output begins.
     private let start: Int
 
-    init(path: String) throws(ServerProblem) {
+    init(path: String) throws(MariaDBServerError) {
         self.path = path
         if Self.size(path) > Self.rotateAtBytes {
             try System.call("rotate", path) { rename(path, path + ".1") }
@@ -28,18 +28,18 @@ final class ServerLog {
     var bytes: Int { Self.size(path) }
 
     /// The last lines of this run, unredacted. They are for parsing and must not be displayed.
-    func lastLinesAsWritten() -> [String] { lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
+    func lastLinesUnredacted() -> [String] { lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
 
     /// The last lines of this run, with SQL statements and values redacted, as in the methods below.
     func lastLines() -> [String] {
         let offset = max(start, bytes - Self.tailBytesMax)
-        return ServerMessage.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == start).suffix(Self.lastLinesMax)
+        return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == start).suffix(Self.lastLinesMax)
             .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
     }
 
     /// The first error lines of this run.
     func errorLines() -> [String] {
-        lines(from: start).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessage.withoutValues($0) }
+        lines(from: start).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessageRedactor.withoutValues($0) }
     }
 
     /// The error that aborted the `--init-file`, if any. The line starts with `ERROR: ` and a number, without a timestamp, and appears just
@@ -47,7 +47,7 @@ final class ServerLog {
     func initFileError() -> String? {
         let marker = "ERROR: "
         return lines(from: max(start, bytes - Self.readBytesMax)).first { $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true }
-            .map { ServerMessage.withoutValues($0) }
+            .map { ServerMessageRedactor.withoutValues($0) }
     }
 
     private func lines(from offset: Int, eachBytesMax: Int = lineBytesMax) -> [String] {

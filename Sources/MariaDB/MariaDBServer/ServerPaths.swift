@@ -38,9 +38,9 @@ struct ServerPaths {
     /// The socket's directory if the data directory's path is too long for a socket address. Nil if the socket is in the data directory.
     let socketDirectory: String?
 
-    init(directory: String) throws(ServerProblem) {
+    init(directory: String) throws(MariaDBServerError) {
         guard directory.hasPrefix("/") else { throw .directoryNotAbsolute(directory) }
-        guard Self.isSpeakable(directory) else { throw .unwritable(what: "the data directory's path") }
+        guard Self.isSafeSingleLine(directory) else { throw .unwritable(what: "the data directory's path") }
         self.directory = directory
         data = directory + "/mariadb"
         creating = directory + "/mariadb.creating"
@@ -73,7 +73,7 @@ struct ServerPaths {
     }
 
     /// Creates the directories that must exist before the server starts.
-    func prepare() throws(ServerProblem) {
+    func prepare() throws(MariaDBServerError) {
         try System.makeDirectory(directory)
         try System.makeDirectory(files)
         guard let socketDirectory else { return }
@@ -82,7 +82,7 @@ struct ServerPaths {
     }
 
     /// `/tmp` is world-writable. Another user who owned or could write to the socket's directory would gain access to the database.
-    static func verifyPrivate(_ path: String) throws(ServerProblem) {
+    static func verifyPrivate(_ path: String) throws(MariaDBServerError) {
         var status = stat()
         try System.call("stat", path) { lstat(path, &status) }
         if status.st_mode & S_IFMT != S_IFDIR { throw .socketDirectoryUnsafe(path: path, why: "it is not a directory itself") }
@@ -91,7 +91,7 @@ struct ServerPaths {
     }
 
     /// Whether the text is non-empty and free of NUL bytes and line breaks, so that it is safe in an argument or a line of SQL.
-    static func isSpeakable(_ text: String) -> Bool {
+    static func isSafeSingleLine(_ text: String) -> Bool {
         !text.isEmpty && !text.utf8.contains { $0 == 0 || $0 == 0x0A || $0 == 0x0D }
     }
 

@@ -35,8 +35,8 @@ package struct ReplyError: Error, Equatable, Sendable {
     }
 
     /// Returns the same error with context appended to its message in parentheses.
-    package func adding(_ words: String) -> ReplyError {
-        var error = ReplyError(code: code, state: state, message: message + Array(" (\(words))".utf8))
+    package func adding(_ explanation: String) -> ReplyError {
+        var error = ReplyError(code: code, state: state, message: message + Array(" (\(explanation))".utf8))
         error.isRolledBack = isRolledBack
         return error
     }
@@ -44,7 +44,7 @@ package struct ReplyError: Error, Equatable, Sendable {
     package var text: String { String(decoding: message, as: UTF8.self) }
 
     /// The error formatted as `code: message`.
-    package var words: String {
+    package var explanation: String {
         switch code {
         case .database(let number): "\(number): \(text)"
         case .node(let word): "\(word.rawValue): \(text)"

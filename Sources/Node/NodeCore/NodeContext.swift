@@ -27,12 +27,12 @@ package import Telemetry
     package var isStopping = false
     /// The server settings that must be equal on all nodes. It is empty until the database has been up.
     package var layout: [String: String] = [:]
-    package var measures = Measures()
+    package var measures = NodeCounters()
     /// What clients are shown, as PEM; nil until it was loaded.
     private var certificates: [UInt8]?
     private var certificateWarning: String?
 
-    package init(_ loop: EventLoop, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog) throws(StoredProblem) {
+    package init(_ loop: EventLoop, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog) throws(MembershipFileError) {
         self.loop = loop
         self.log = log
         self.settings = settings
@@ -76,7 +76,7 @@ package import Telemetry
     }
 
     /// Whether nodes choose their master by themselves in this cluster, as far as this one knows.
-    package var electsByItself: Bool { electionRules.elects(membership.configuration) }
+    package var hasAutomaticFailover: Bool { electionRules.elects(membership.configuration) }
 
     package var electionRules: ElectionRules {
         let acks = settings.replication.acks
@@ -86,7 +86,7 @@ package import Telemetry
     }
 
     /// Where others take over when this database dies, nothing in it is decided by starting it again.
-    package func neverRestartDatabase() { if electsByItself { database.server?.neverRestart() } }
+    package func neverRestartDatabase() { if hasAutomaticFailover { database.server?.neverRestart() } }
 
     /// To another node goes nothing that others can read.
     package func secure(_ channel: Channel, to address: String) { encryption.secure(channel, to: address) }
@@ -125,9 +125,9 @@ package import Telemetry
 
     /// Warns whenever there is something new to say of the certificate's end: once a day during its last thirty.
     package func watchCertificate() {
-        let words = certificateWords
-        if let words, words != certificateWarning { log.warning("the certificate that clients see", ["state": words]) }
-        certificateWarning = words
+        let explanation = certificateProblem
+        if let explanation, explanation != certificateWarning { log.warning("the certificate that clients see", ["state": explanation]) }
+        certificateWarning = explanation
     }
 
     /// Until the certificate that clients see ends; nil: they see none.
@@ -135,7 +135,7 @@ package import Telemetry
     package var certificateDays: Int? { certificateSeconds.map { $0 / 86400 } }
 
     /// Where an operator has to act.
-    package var certificateWords: String? {
+    package var certificateProblem: String? {
         guard let seconds = encryption.secondsLeft, seconds < ClientCertificates.warningSeconds else { return nil }
         guard seconds > 0 else { return "The certificate that clients see has ended: renew it, then send SIGHUP." }
         return "The certificate that clients see ends in \(seconds / 86400) days: renew it, then send SIGHUP."

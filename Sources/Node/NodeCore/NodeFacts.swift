@@ -25,7 +25,7 @@ package struct NodeFacts: Sendable, Equatable {
     /// Whether reads work, which the error for a failed write then mentions.
     package var servesReads = false
     /// Why there is nobody to send a write to.
-    package var noMasterWords = ""
+    package var noMasterReason = ""
     /// Why clients' statements can't run now; nil when they can.
     package var notReady: ReplyError?
     /// Clients were served at some time: a change of master is what they wait for.
@@ -54,5 +54,5 @@ package struct NodeFacts: Sendable, Equatable {
     }
 
     /// As messages tell it: `host:port`, or `-`.
-    package var masterWords: String { masterAddress?.description ?? "-" }
+    package var masterDescription: String { masterAddress?.description ?? "-" }
 }

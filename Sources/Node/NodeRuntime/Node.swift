@@ -53,12 +53,12 @@ import SystemIO
     private(set) lazy var elections = ElectionDriver(context, for: roles, seed: .random(in: .min ... .max))
     private(set) lazy var snapshots = SnapshotServer(context, for: roles)
     private(set) lazy var verifier = Verifier(context, for: roles)
-    private(set) lazy var observer = Observer(context, for: reporter)
+    private(set) lazy var observer = Monitor(context, for: reporter)
     private(set) lazy var feed = LiveFeed(observer)
 
     init(
         _ loop: EventLoop, _ threads: ClientThreads, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog
-    ) throws(StoredProblem) {
+    ) throws(MembershipFileError) {
         self.threads = threads
         context = try NodeContext(loop, settings, directory, address: address, log: log)
         context.probe.looked = { [unowned self] in roles.unfitMaster.look() }
@@ -88,7 +88,7 @@ import SystemIO
             database.tick()
             roles.search.tick()
             context.watchCertificate()
-            context.log.tellRepeats()
+            context.log.flushSuppressedLines()
             tickLater()
         }
     }
@@ -130,14 +130,14 @@ import SystemIO
 }
 
 extension Node: SessionDelegate {
-    func publishFacts() { clients.tellNow() }
+    func publishFacts() { clients.publishNow() }
     var notReady: ReplyError? { database.notReady }
     var stalenessMs: Int? { roles.current.active?.stalenessMs }
     func wasRolledBack(_ position: Position) -> Bool { roles.current.history?.contradicts(position) ?? false }
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { peers.perform(kill, done: done) }
 
-    func renewDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) {
-        clients.renewDefaults { [self] hasChanged in
+    func reloadDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) {
+        clients.reloadDefaults { [self] hasChanged in
             if hasChanged { database.renewClientConnections() }
             done(hasChanged)
         }
@@ -149,32 +149,32 @@ extension Node: SessionDelegate {
     }
 }
 
-extension Node: LeadingHost {
-    var unproven: Doorstep { peers.unauthenticated }
+extension Node: MasterDelegate {
+    var unauthenticated: PreAuthConnectionLimiter { peers.unauthenticated }
     var transactionIDs: any TransactionIDKeeper { clients.upkeep }
     var clusterProblem: String? { reporter.health.problem }
-    var ownProblem: String? { reporter.ownProblem }
-    var readsWords: String { reporter.servesReads ? "; reads still work here" : "" }
+    var localProblem: String? { reporter.localProblem }
+    var readAvailabilityHint: String { reporter.servesReads ? "; reads still work here" : "" }
     var serverID: UInt32 { roles.serverID }
     func isLeading(as master: MasterRole) -> Bool { roles.current.master === master }
     func becameMaster() { roles.becameMaster() }
     func keep(_ list: MemberList) throws(SystemError) { try members.store(list) }
     func slaveFellSilent(_ id: NodeID) { clients.tell { $0.slaveFellSilent(id) } }
-    func spreadMemoryTables() { database.memoryTables.spread() }
-    func lookAtFitness() { roles.unfitMaster.look() }
+    func replicateMemoryTables() { database.memoryTables.spread() }
+    func checkMasterFitness() { roles.unfitMaster.look() }
     func giveWay(to rival: NodeID) { roles.giveWay(to: rival) }
 
     /// If other nodes can take over, this one has resigned already.
     func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {
         guard isLeading(as: master) else { return }
-        fail("this node can't be master: \(problem.words); check that the data directory has space and belongs to the user that runs ddbnode")
+        fail("this node can't be master: \(problem.explanation); check that the data directory has space and belongs to the user that runs ddbnode")
     }
 }
 
-extension Node: FollowingHost {
+extension Node: SlaveDelegate {
     var masterAddress: NodeAddress? { roles.masterAddress }
-    var masterWords: String { masterAddress?.description ?? "-" }
-    func install(members text: String, isOfMaster: Bool) { members.install(text, isFromMaster: isOfMaster) }
+    var masterDescription: String { masterAddress?.description ?? "-" }
+    func install(members text: String, isFromMaster: Bool) { members.install(text, isFromMaster: isFromMaster) }
     func logMatches() { roles.logMatchesMaster() }
     func wasRemoved() { members.removedByMaster() }
     func isMemberAgain() { members.admittedByMaster() }

@@ -38,7 +38,7 @@ import Telemetry
     private var roles: RoleController { node.roles }
     private var configuration: Configuration { context.membership.configuration }
     private var isPaused: Bool { node.admin.pause.isPaused }
-    private var failsOver: Bool { context.electsByItself && !isPaused }
+    private var failsOver: Bool { context.hasAutomaticFailover && !isPaused }
 
     var servesReads: Bool { node.database.isServing && context.probe.trouble == nil }
 
@@ -54,7 +54,7 @@ import Telemetry
         (facts.role, facts.reportedRole, facts.roleChanges) = (roles.current.statementRole, roles.reportedRole, roles.changes)
         // A master that steps down still answers its waiting requests when the election is in the next epoch already.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
-        (facts.masterAddress, facts.servesReads, facts.noMasterWords) = (roles.masterAddress, servesReads, noMasterReason)
+        (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, noMasterReason)
         (facts.notReady, facts.wasReady, facts.writeRefusal) = (node.notReady, node.database.wasReady, roles.current.active?.writeRefusal)
         facts.dataRefusal = context.isWitness ? node.witnessRefusal : node.members.removalError
         (facts.holdsWrites, facts.isStopping, facts.isDatabaseUp) = (node.admin.switchover != nil, context.isStopping, context.database.isUp)
@@ -71,7 +71,7 @@ import Telemetry
             StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
             StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name), StatusField("address", context.address),
             StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
-            StatusField("master", node.masterWords), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
+            StatusField("master", node.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
             StatusField("protocol", ProtocolVersion.newest.number),
             StatusField("protocol.cluster", value: clusterVersion.map { .number(Int($0.number)) } ?? .text("-")),
         ]
@@ -84,7 +84,7 @@ import Telemetry
         let (pool, tls) = (clients.common.poolUsage, settings.tls.clients.rawValue)
         let access = [
             StatusField("tls", context.certificateDays.map { "\(tls), the node's certificate ends in \($0) days" } ?? tls),
-            StatusField("authentication", authenticationDescription), StatusField("guessing", clients.logins.words),
+            StatusField("authentication", authenticationDescription), StatusField("guessing", clients.logins.explanation),
             StatusField("clients", clients.common.slots.count), StatusField("clients.max", settings.limits.connectionsMax),
             StatusField("pool.in_use", pool.inUse), StatusField("pool.idle", pool.idle), StatusField("pool.waiting", pool.waiting),
             StatusField("pool.max", settings.pool.connectionsMax), StatusField("health", value: .health(health)),
@@ -102,7 +102,7 @@ import Telemetry
     private var failoverDescription: String {
         let (voters, holders) = (configuration.voters.count, configuration.holders.count)
         if isPaused { return "paused: no other node takes over by itself until .resume" }
-        if context.electsByItself { return "automatic: \(configuration.majority) of \(voters) nodes must be within reach of each other" }
+        if context.hasAutomaticFailover { return "automatic: \(configuration.majority) of \(voters) nodes must be within reach of each other" }
         if settings.failover.mode == .manual { return "by hand (failover.mode is manual): say .promote on the node that is to be master" }
         if !context.database.isPrivate { return "by hand: the database is external" }
         if voters < 2 { return "none: there is one voting node" }
@@ -116,7 +116,7 @@ import Telemetry
 
     private var authenticationDescription: String {
         guard settings.authentication == .none, !context.isWitness else {
-            let seesAddresses = context.isWitness || context.database.server?.hearsOfClients ?? true
+            let seesAddresses = context.isWitness || context.database.server?.acceptsProxyHeaders ?? true
             return seesAddresses
                 ? settings.authentication.rawValue : "accounts, matched as if every client came from this node: see proxy_protocol_networks"
         }
@@ -135,16 +135,16 @@ import Telemetry
     }
 
     /// The problems of this node alone, which it reports to its master.
-    var ownProblem: String? {
-        let all = problems + [roles.current.slave?.shortLogWords].compactMap { $0 }
+    var localProblem: String? {
+        let all = problems + [roles.current.slave?.logLossMessage].compactMap { $0 }
         return all.isEmpty ? nil : all.joined(separator: " ")
     }
 
     /// The problems that do not depend on the node's role, each in whole sentences.
     private var problems: [String] {
-        let cluster: [String?] = [node.members.problem, clients.common.shortageWords, node.database.watch.problem, roles.search.problem]
+        let cluster: [String?] = [node.members.problem, clients.common.shortageMessage, node.database.watch.problem, roles.search.problem]
         let services: [String?] = [
-            node.verifier.words, context.certificateWords, AuditLog.node.trouble, AuditLog.slow.trouble, node.observer.trouble, httpProblem,
+            node.verifier.explanation, context.certificateProblem, AuditLog.node.trouble, AuditLog.slow.trouble, node.observer.trouble, httpProblem,
         ]
         let rest: [String?] = [diskWarning, isPaused ? "Automatic failover is paused: say .resume." : nil]
         return (cluster + services + node.database.problems + rest).compactMap { $0 }
@@ -160,12 +160,12 @@ import Telemetry
 
     private var roleHealth: Health {
         if let trouble = context.probe.trouble {
-            guard roles.isMaster else { return .problem("This node can't do its work: \(trouble.words).") }
+            guard roles.isMaster else { return .problem("This node can't do its work: \(trouble.explanation).") }
             let next =
                 failsOver
                 ? "It hands over to a slave that has everything and whose database works; .nodes tells their states."
                 : "No other node takes over by itself here: see what holds the database up, and restart it."
-            return .problem("This master can't do its work: \(trouble.words). \(next)")
+            return .problem("This master can't do its work: \(trouble.explanation). \(next)")
         }
         guard let notReady = node.notReady else { return roles.current.active?.health ?? .problem("Starting.") }
         // The role may know what the node is waiting for.
@@ -174,10 +174,10 @@ import Telemetry
     }
 }
 
-extension NodeReporter: ObservedNode {
+extension NodeReporter: MonitoredNode {
     var clients: ClientLoops { node.clients }
     var elections: ElectionDriver { node.elections }
-    var differs: Bool { node.verifier.words != nil }
+    var differs: Bool { node.verifier.explanation != nil }
     var journal: JournalIndex? { roles.current.slave?.journal.index }
     var redundancy: Redundancy? { roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil }
     func keep(pausedFor master: NodeID?) -> Bool { node.admin.pause.store(pausedFor: master) }
@@ -188,7 +188,7 @@ extension NodeReporter: ObservedNode {
         var report = NodeReport()
         (report.id, report.epoch, report.role) = (Int(context.id.rawValue), Int(clamping: elections.epoch.rawValue), roles.reportedRole)
         report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.trouble?.state ?? own?.state ?? .starting
-        (report.health, report.troubles, report.progress) = (health.text, ownProblem ?? "", progress)
+        (report.health, report.troubles, report.progress) = (health.text, localProblem ?? "", progress)
         (report.applied, report.clients) = ("\(context.applied.value)", clients.common.slots.count)
         (report.mysql, report.http) = (mysqlAddress.map(reachable) ?? "", httpAddress.map { "\(scheme)://\(reachable($0))/" } ?? "")
         (report.isDatabaseWell, report.silentMs) = (context.database.isUp && probe.trouble == nil, probe.silentMs)
@@ -212,7 +212,8 @@ extension NodeReporter: ObservedNode {
 
     private var progress: String {
         let all = [
-            roles.current.slave?.snapshot.words.map { "Taking a snapshot: \($0)." }, node.snapshots.progress.map { "Giving a snapshot: \($0)." },
+            roles.current.slave?.snapshot.explanation.map { "Taking a snapshot: \($0)." },
+            node.snapshots.progress.map { "Giving a snapshot: \($0)." },
             node.verifier.progress.map { "Verifying: \($0)." },
         ]
         return all.compactMap { $0 }.joined(separator: " ")

@@ -66,7 +66,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     private static let handshakeTimeoutMs = 5000
     /// Called before the handler is notified, if the channel ends with `.insecure`.
-    package var whenInsecure: (() -> Void)?
+    package var onTLSFailure: (() -> Void)?
 
     /// Starts TLS as the initiating side. All further traffic goes through `transport`.
     package func secure(by transport: any Transport) {
@@ -78,7 +78,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     /// Starts TLS as the accepting side.
     /// - Parameter bytes: The input that followed the peer's TLS request. It may have been injected, so only the transport may read it.
-    package func awaitSecurity(by transport: any Transport, _ bytes: [UInt8]) {
+    package func acceptTLS(by transport: any Transport, _ bytes: [UInt8]) {
         (self.transport, isTLSServer) = (transport, true)
         startHandshakeTimeout()
         if !bytes.isEmpty { runHandshakeStep(transport, bytes) }
@@ -130,7 +130,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     /// Detaches the connection so that the caller can move it to another loop. Returns nil if the channel is closed. Unsent data is
     /// dropped, and the handler is not notified.
-    package func giveAway() -> Connection? {
+    package func detachConnection() -> Connection? {
         guard isOpen, let watch else { return nil }
         loop.unwatch(watch, descriptor)
         // Keep pending TLS records: without them, the peer could not decrypt later ones.
@@ -141,7 +141,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     package var isOpen: Bool { descriptor >= 0 }
     /// Whether the channel accepts writes: it is neither closed nor closing.
-    package var takesMore: Bool { isOpen && !closesWhenSent }
+    package var acceptsWrites: Bool { isOpen && !closesWhenSent }
 
     /// Whether the connection uses a Unix socket.
     package var isLocal: Bool { PeerHost.isLocal(descriptor) }
@@ -151,7 +151,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     /// Whether the producer should pause. After this returns true, the handler's `drained()` is called once the buffer has drained.
     package var isFull: Bool {
-        let isFull = outboundBytes > highWater || outboundBytes > Self.smallBytes && budget?.isSpent ?? false
+        let isFull = outboundBytes > highWater || outboundBytes > Self.smallBytes && budget?.isExhausted ?? false
         if isFull { wasFull = true }
         return isFull
     }
@@ -167,7 +167,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     /// Calls `fill` to append directly to the output buffer.
     package func write(_ fill: (inout [UInt8]) -> Void) {
-        guard takesMore else { return }
+        guard acceptsWrites else { return }
         if transport == nil { fill(&outbound) } else { fill(&pendingPlaintext) }
         count()
         scheduleFlush()
@@ -288,7 +288,7 @@ package final class Channel: Watcher, TurnEndWork {
     private func processInput(_ bytes: UnsafeRawBufferPointer) {
         if let offer {
             self.offer = nil
-            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = offer() { return awaitSecurity(by: offered, Array(bytes)) }
+            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = offer() { return acceptTLS(by: offered, Array(bytes)) }
         }
         guard let transport else { return handler?.received(bytes) ?? () }
         if isTLSServer, !transport.isReady { return runHandshakeStep(transport, Array(bytes)) }
@@ -331,14 +331,14 @@ package final class Channel: Watcher, TurnEndWork {
     /// Closes the channel once the peer is known to be gone, without waiting for its pending requests. Call after the peer's input has ended.
     package func watchPeer() {
         guard isOpen else { return }
-        KeepAlive.toDoubtful.set(on: descriptor)
+        KeepAlive.toSuspectPeer.set(on: descriptor)
         checkPeerLater()
     }
 
     private func checkPeerLater() {
         loop.after(milliseconds: Self.peerCheckMs) { [weak self] in
             guard let self, self.isOpen else { return }
-            PeerPresence.isGone(self.loop, self.descriptor) { [weak self] gone in
+            PeerLiveness.isGone(self.loop, self.descriptor) { [weak self] gone in
                 guard let self, self.isOpen else { return }
                 if gone { self.end(.hungUp) } else { self.checkPeerLater() }
             }
@@ -378,8 +378,8 @@ package final class Channel: Watcher, TurnEndWork {
         Glibc.close(descriptor)
         descriptor = -1
         watch = nil
-        if case .insecure = how { whenInsecure?() }
-        (outbound, pendingPlaintext, transport, offer, whenInsecure) = ([], [], nil, nil, nil)
+        if case .insecure = how { onTLSFailure?() }
+        (outbound, pendingPlaintext, transport, offer, onTLSFailure) = ([], [], nil, nil, nil)
         sent = 0
         budget = nil
         let handler = self.handler

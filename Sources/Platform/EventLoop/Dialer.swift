@@ -23,7 +23,7 @@ package final class Dialer: Watcher {
             if case .success(let descriptor) = result { close(descriptor) }
         }
         timer = loop.after(milliseconds: timeoutMs) { [weak self] in self?.finish(.failure(SystemError("connect", ETIMEDOUT))) }
-        loop.run(on: HostNames.queue) {
+        loop.run(on: AsyncResolver.queue) {
             Result { () throws(SystemError) in try Resolver.addresses(host: host, port: port, passive: false) }
         } done: { [weak self] in
             self?.resolved($0)

@@ -52,13 +52,13 @@ final class HandshakeStep: Transport, @unchecked Sendable {
 
     var isReady: Bool { false }
     var isNode: Bool { false }
-    var agreement: TransportAgreement? { nil }
+    var agreement: NegotiatedTLS? { nil }
     var commonName: String? { nil }
     var fingerprint: [UInt8]? { nil }
 
     func begin(into wire: inout [UInt8]) throws(TransportError) { throw Self.notReady }
     func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
-        -> OpenedBytes
+        -> DecryptedBytes
     { throw Self.notReady }
     func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) { throw Self.notReady }
     func end(into wire: inout [UInt8]) {}

@@ -14,7 +14,7 @@ package struct KeepAlive: Sendable {
     /// For incoming connections.
     static let toClient = KeepAlive(idleS: 60, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
     /// For a peer that may already be gone.
-    static let toDoubtful = KeepAlive(idleS: 5, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
+    static let toSuspectPeer = KeepAlive(idleS: 5, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
 
     /// Applies the settings immediately, even to a connected socket. Options that the kernel rejects remain unchanged.
     package func set(on descriptor: Int32) {

@@ -17,7 +17,7 @@ package final class LoopCallback: Sendable {
 }
 
 /// A one-shot promise. Any thread may supply the value, which is delivered to a callback on the loop.
-package final class Awaited<Value: Sendable>: Sendable {
+package final class LoopPromise<Value: Sendable>: Sendable {
     fileprivate final class Box: Sendable {
         let value = Mutex<Value?>(nil)
     }
@@ -41,8 +41,8 @@ extension EventLoop {
     package func callback(_ body: @escaping () -> Void) -> LoopCallback { LoopCallback(inbox, remember(body)) }
 
     /// Returns a promise whose value is passed to `done` on this loop. If the promise is released without a value, `done` is never called.
-    package func await<Value: Sendable>(_ done: @escaping (Value) -> Void) -> Awaited<Value> {
-        let box = Awaited<Value>.Box()
+    package func await<Value: Sendable>(_ done: @escaping (Value) -> Void) -> LoopPromise<Value> {
+        let box = LoopPromise<Value>.Box()
         let callback = callback {
             let value = box.value.withLock { value in
                 defer { value = nil }
@@ -50,7 +50,7 @@ extension EventLoop {
             }
             if let value { done(value) }
         }
-        return Awaited(box, callback)
+        return LoopPromise(box, callback)
     }
 
     /// Runs `work` on another queue, then calls `done` with the result on this loop.

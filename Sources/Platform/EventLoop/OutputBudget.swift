@@ -14,5 +14,5 @@ package final class OutputBudget: Sendable {
 
     func count(_ change: Int) { held.wrappingAdd(change, ordering: .relaxed) }
 
-    package var isSpent: Bool { held.load(ordering: .relaxed) > bytesMax }
+    package var isExhausted: Bool { held.load(ordering: .relaxed) > bytesMax }
 }

@@ -6,7 +6,7 @@ package protocol Transport: AnyObject {
     var isNode: Bool { get }
 
     /// The negotiated parameters, or nil before the handshake completes.
-    var agreement: TransportAgreement? { get }
+    var agreement: NegotiatedTLS? { get }
     /// The common name (CN) in the peer's certificate, or nil if the peer presented no valid certificate.
     var commonName: String? { get }
     /// The SHA-256 hash of the local certificate, or nil if there is none.
@@ -16,14 +16,14 @@ package protocol Transport: AnyObject {
     func begin(into wire: inout [UInt8]) throws(TransportError)
     /// Decrypts received bytes into `room`, which must be one record larger than `bytes`. Appends any protocol response to `wire`.
     func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
-        -> OpenedBytes
+        -> DecryptedBytes
     func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError)
     /// Appends the notification that no more data will be sent.
     func end(into wire: inout [UInt8])
 }
 
 /// The negotiated TLS parameters of a connection, and the identity in the peer's certificate.
-package struct TransportAgreement: Hashable, Sendable {
+package struct NegotiatedTLS: Hashable, Sendable {
     /// OpenSSL's name for the protocol version, such as `TLSv1.3`.
     package let version: String
     /// The cipher suite, such as `TLS_AES_256_GCM_SHA384`.
@@ -44,7 +44,7 @@ package struct CertificateNames: Hashable, Sendable {
     package init(subject: [UInt8], issuer: [UInt8]) { (self.subject, self.issuer) = (subject, issuer) }
 }
 
-package struct OpenedBytes: Equatable, Sendable {
+package struct DecryptedBytes: Equatable, Sendable {
     package let count: Int
     /// Whether the peer has signalled the end of its data.
     package let isLast: Bool

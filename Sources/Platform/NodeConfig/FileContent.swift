@@ -5,7 +5,7 @@ import SystemIO
 struct FileContent {
     struct Failure: Error {
         /// The text that follows the file name in a message, such as `cannot be read: No such file or directory`.
-        let words: String
+        let explanation: String
     }
 
     let bytes: [UInt8]
@@ -21,7 +21,7 @@ struct FileContent {
         guard fstat(descriptor, &status) == 0 else { throw Failure(errno: errno) }
         let bytes: [UInt8]
         do throws(SystemError) { bytes = try FileIO.readAll(descriptor, bytesMax: bytesMax) } catch {
-            throw error.code == EFBIG ? Failure(words: "is longer than \(bytesMax) bytes") : Failure(errno: error.code)
+            throw error.code == EFBIG ? Failure(explanation: "is longer than \(bytesMax) bytes") : Failure(errno: error.code)
         }
         return FileContent(
             bytes: bytes, isOpenToOthers: status.st_mode & 0o077 != 0, isOthers: status.st_uid != geteuid() && status.st_uid != 0)
@@ -30,6 +30,6 @@ struct FileContent {
 
 extension FileContent.Failure {
     fileprivate init(errno: Int32) {
-        self.init(words: "cannot be read: \(strerror(errno).map { String(cString: $0) } ?? "error \(errno)")")
+        self.init(explanation: "cannot be read: \(strerror(errno).map { String(cString: $0) } ?? "error \(errno)")")
     }
 }

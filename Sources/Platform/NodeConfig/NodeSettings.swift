@@ -58,7 +58,7 @@ package struct NodeSettings: Sendable, Equatable {
 
 /// Settings for the MySQL protocol listener.
 package struct MySQLSettings: Sendable, Equatable {
-    package var listen = Listening.automatic
+    package var listen = ListenMode.automatic
     /// The path of an additional Unix socket.
     package var socket: String?
     /// The address announced to clients. Nil means the first address of `listen`.
@@ -72,7 +72,7 @@ package struct MySQLSettings: Sendable, Equatable {
 
 /// Settings for the HTTP listener, which serves load balancers, Prometheus and browsers.
 package struct HTTPSettings: Sendable, Equatable {
-    package var listen = Listening.automatic
+    package var listen = ListenMode.automatic
     /// The labels that a probe's `tag_…` parameters are compared with.
     package var tags: [String: String] = [:]
 
@@ -86,7 +86,7 @@ package struct EventSettings: Sendable, Equatable {
     package var timeoutMs = 10_000
 }
 
-package enum Listening: Sendable, Equatable {
+package enum ListenMode: Sendable, Equatable {
     /// Listens on loopback, at the node's port plus the protocol's `portOffset`.
     case automatic
     case off

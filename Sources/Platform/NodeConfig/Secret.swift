@@ -31,7 +31,7 @@ package enum SecretFile {
         do throws(FileContent.Failure) {
             content = try FileContent.read(path, bytesMax: Secret.bytesMax + 2)
         } catch {
-            throw Refusal(description: "\(quoted(path)) \(error.words)")
+            throw Refusal(description: "\(quoted(path)) \(error.explanation)")
         }
         guard !content.isOpenToOthers else {
             throw Refusal(description: "\(quoted(path)) may be opened by others than its owner: chmod 600 it")

@@ -44,12 +44,12 @@ package struct SettingKey: Sendable {
 
     /// `fallback` describes the default if the default value is not self-explanatory.
     init<Value>(
-        _ path: String, _ member: any WritableKeyPath<NodeSettings, Value> & Sendable, _ form: ValueForm<Value>, reloadable: Bool = false,
+        _ path: String, _ member: any WritableKeyPath<NodeSettings, Value> & Sendable, _ form: ValueFormat<Value>, reloadable: Bool = false,
         flag: FlagName? = nil, fallback: String? = nil, _ meaning: String
     ) {
         let unset = fallback ?? form.write(NodeSettings()[keyPath: member]) ?? "none"
         self.path = path
-        self.values = form.words
+        self.values = form.explanation
         self.fallback = unset
         self.isReloadable = reloadable
         self.meaning = meaning
@@ -61,7 +61,7 @@ package struct SettingKey: Sendable {
                 settings[keyPath: member] = value
                 return []
             case .mismatch:
-                return [Fault(place: json.place, message: "must be \(form.words), is \(json.content.shown)")]
+                return [Fault(place: json.place, message: "must be \(form.explanation), is \(json.content.shown)")]
             case .faults(let faults):
                 return faults.map { Fault(part: $0.name, place: $0.place, message: $0.message) }
             }

@@ -16,7 +16,7 @@ package final class AuditLog: Sendable {
         package let what: String
         /// A JSON object with string values.
         package let details: String
-        package fileprivate(set) var isAnybodys = false
+        package fileprivate(set) var isUnprivileged = false
     }
 
     package static let failedLogin = "a login failed"
@@ -82,26 +82,26 @@ package final class AuditLog: Sendable {
     /// Adds an event without blocking. `fields` must not contain secrets.
     /// - Parameter isAnybodys: Whether any client can trigger the event, so that its rate is unbounded. Such events get half of each
     /// capacity and do not displace others. Those that do not fit in the file go to the `.overflow` file.
-    package func add(_ what: String, _ fields: [(String, String)], isAnybodys: Bool = false, at time: String = WallClock.text()) {
+    package func add(_ what: String, _ fields: [(String, String)], isUnprivileged: Bool = false, at time: String = WallClock.text()) {
         let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
-        let event = Event(time: time, what: what, details: LineLogHandler.json(fields), isAnybodys: isAnybodys)
+        let event = Event(time: time, what: what, details: LineLogHandler.json(fields), isUnprivileged: isUnprivileged)
         let mayWait = state.withLock { state in
             if state.last.count == Self.lastMax {
-                let untrusted = state.last.indices.filter { state.last[$0].isAnybodys }
+                let untrusted = state.last.indices.filter { state.last[$0].isUnprivileged }
                 state.last.remove(at: untrusted.count < Self.lastMax / 2 ? 0 : untrusted[0])
             }
             state.last.append(event)
             guard state.bytesMax != nil else { return false }
-            guard state.waiting < Self.waitingMax / (isAnybodys ? 2 : 1) else {
+            guard state.waiting < Self.waitingMax / (isUnprivileged ? 2 : 1) else {
                 state.dropped += 1
                 return false
             }
             state.waiting += 1
             return true
         }
-        if !isAnybodys { state.withLock(\.listener)?(event) }
+        if !isUnprivileged { state.withLock(\.listener)?(event) }
         guard mayWait else { return }
-        queue.async { self.write([("time", time), ("event", what)] + fields, isAnybodys: isAnybodys) }
+        queue.async { self.write([("time", time), ("event", what)] + fields, isUnprivileged: isUnprivileged) }
     }
 
     /// Waits up to `milliseconds` for all queued events to be written.
@@ -114,7 +114,7 @@ package final class AuditLog: Sendable {
     // MARK: Writing
 
     /// Writes an event and the count of dropped lines, if any. If `fields` is nil, writes only the count.
-    private func write(_ fields: [(String, String)]?, isAnybodys: Bool) {
+    private func write(_ fields: [(String, String)]?, isUnprivileged: Bool) {
         let (dropped, bytesMax) = state.withLock { state in
             if fields != nil { state.waiting -= 1 }
             defer { state.dropped = 0 }
@@ -122,7 +122,7 @@ package final class AuditLog: Sendable {
         }
         var lines = fields.map { LineLogHandler.json($0) + "\n" } ?? ""
         if dropped > 0 { lines += LineLogHandler.json([("time", WallClock.text()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n" }
-        let file = isAnybodys && file.bytes > bytesMax / 4 && !isMoved(file) ? overflow : file
+        let file = isUnprivileged && file.bytes > bytesMax / 4 && !isMoved(file) ? overflow : file
         let bytes = Array(((file.hasPartialLine ? "\n" : "") + lines).utf8)
         do throws(SystemError) {
             if file.bytes + bytes.count > bytesMax / 2 {
@@ -136,23 +136,23 @@ package final class AuditLog: Sendable {
             file.hasPartialLine = false
             state.withLock { $0.trouble = nil }
         } catch {
-            let words = "The \(name) can't be written (\(file.path): \(error.reason))."
+            let explanation = "The \(name) can't be written (\(file.path): \(error.reason))."
             state.withLock { state in
-                state.trouble = words
+                state.trouble = explanation
                 state.dropped += dropped + (fields == nil ? 0 : 1)
             }
             file.hasPartialLine = true
-            retryLater(isAnybodys: isAnybodys)
+            retryLater(isUnprivileged: isUnprivileged)
         }
     }
 
     /// Retries periodically, so that `trouble` clears after the cause is fixed even if no more events are added.
-    private func retryLater(isAnybodys: Bool) {
+    private func retryLater(isUnprivileged: Bool) {
         guard !file.willRetry else { return }
         file.willRetry = true
         queue.asyncAfter(deadline: .now() + .milliseconds(Self.retryMs)) { [weak self] in
             self?.file.willRetry = false
-            if self?.trouble != nil { self?.write(nil, isAnybodys: isAnybodys) }
+            if self?.trouble != nil { self?.write(nil, isUnprivileged: isUnprivileged) }
         }
     }
 

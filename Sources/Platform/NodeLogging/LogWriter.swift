@@ -44,7 +44,7 @@ package final class LogWriter: Sendable {
     package init(_ descriptor: Int32) { self.descriptor = descriptor }
 
     /// Sets the formatter for the notice about dropped lines.
-    func tellDropped(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.droppedLine = line } }
+    func setDroppedNotice(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.droppedLine = line } }
 
     /// Shares the terminal with an interactive prompt. Each chunk is first offered to `screen`, on the log's queue.
     package func share(with screen: @escaping @Sendable ([UInt8]) -> Bool) { state.withLock { $0.screen = screen } }

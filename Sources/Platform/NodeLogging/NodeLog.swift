@@ -11,19 +11,19 @@ package struct NodeLog: Sendable {
 
     private struct Line {
         let level: Logger.Level
-        let words: String
+        let explanation: String
         let metadata: Logger.Metadata
     }
 
     private let logger: Logger
     /// Shared by all loggers in the process.
-    private static let repeats = Mutex(LogRepeats<Line>())
+    private static let repeats = Mutex(LogRateLimiter<Line>())
 
     /// The level is process-wide, so that a configuration reload changes it everywhere at once.
     package init(level: Logger.Level, json: Bool) {
         logger = Logger(label: "ddbnode", factory: { _ in LineLogHandler(json: json) })
         Self.setLevel(level)
-        LogWriter.standardError.tellDropped { count in
+        LogWriter.standardError.setDroppedNotice { count in
             LineLogHandler.line(json: json, .warning, "log lines were dropped: standard error was not read", [("count", "\(count)")])
         }
     }
@@ -32,30 +32,30 @@ package struct NodeLog: Sendable {
         LineLogHandler.level.store(Logger.Level.allCases.firstIndex(of: level) ?? 0, ordering: .relaxed)
     }
 
-    package func debug(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.debug, words(), fields) }
-    package func info(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.info, words(), fields) }
-    package func notice(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.notice, words(), fields) }
-    package func warning(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.warning, words(), fields) }
-    package func error(_ words: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, words(), fields) }
+    package func debug(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.debug, explanation(), fields) }
+    package func info(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.info, explanation(), fields) }
+    package func notice(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.notice, explanation(), fields) }
+    package func warning(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.warning, explanation(), fields) }
+    package func error(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, explanation(), fields) }
 
     /// Logs a message and also adds it to the audit log, regardless of the log level.
-    package func record(_ words: String, _ fields: Fields = [:], as weight: Weight = .notice, isAnybodys: Bool = false) {
+    package func record(_ explanation: String, _ fields: Fields = [:], as weight: Weight = .notice, isUnprivileged: Bool = false) {
         switch weight {
-        case .notice: notice(words, fields)
-        case .warning: warning(words, fields)
-        case .error: error(words, fields)
+        case .notice: notice(explanation, fields)
+        case .warning: warning(explanation, fields)
+        case .error: error(explanation, fields)
         }
-        AuditLog.node.add(words, fields.map { ($0.key, $0.value) }, isAnybodys: isAnybodys)
+        AuditLog.node.add(explanation, fields.map { ($0.key, $0.value) }, isUnprivileged: isUnprivileged)
     }
 
-    private func log(_ level: Logger.Level, _ words: @autoclosure () -> String, _ fields: Fields) {
+    private func log(_ level: Logger.Level, _ explanation: @autoclosure () -> String, _ fields: Fields) {
         guard LineLogHandler.isOn(level) else { return }
         var metadata = Logger.Metadata()
         for (key, value) in fields { metadata[key] = .string(value) }
-        let line = Line(level: level, words: words(), metadata: metadata)
+        let line = Line(level: level, explanation: explanation(), metadata: metadata)
         // Debug lines are not rate-limited.
         guard level > .debug else { return write(line, 1) }
-        let key = LogRepeats<Line>.key(line.words, fields.map { ($0.key, $0.value) })
+        let key = LogRateLimiter<Line>.key(line.explanation, fields.map { ($0.key, $0.value) })
         if let count = Self.repeats.withLock({ $0.came(key, line, nowMs: EventLoop.nowMs()) }) { write(line, count) }
     }
 
@@ -63,11 +63,11 @@ package struct NodeLog: Sendable {
         var metadata = line.metadata
         if count > 1 { metadata["times"] = .string("\(count)") }
         if agoMs > 0 { metadata["ago_ms"] = .string("\(agoMs)") }
-        logger.log(level: line.level, "\(line.words)", metadata: metadata)
+        logger.log(level: line.level, "\(line.explanation)", metadata: metadata)
     }
 
     /// Writes the summaries of suppressed lines that are due. Call about once per second.
-    package func tellRepeats() {
+    package func flushSuppressedLines() {
         for (line, count, agoMs) in Self.repeats.withLock({ $0.due(nowMs: EventLoop.nowMs()) }) { write(line, count, agoMs: agoMs) }
     }
 }
@@ -99,8 +99,8 @@ package struct LineLogHandler: LogHandler {
         LogWriter.standardError.write(Self.line(json: json, event.level, event.message.description, pairs))
     }
 
-    package static func line(json: Bool, _ level: Logger.Level, _ words: String, _ pairs: [(String, String)]) -> [UInt8] {
-        let all = [("time", WallClock.text()), ("level", "\(level)"), ("msg", words)] + pairs
+    package static func line(json: Bool, _ level: Logger.Level, _ explanation: String, _ pairs: [(String, String)]) -> [UInt8] {
+        let all = [("time", WallClock.text()), ("level", "\(level)"), ("msg", explanation)] + pairs
         return Array(((json ? Self.json(all) : text(all)) + "\n").utf8)
     }
 

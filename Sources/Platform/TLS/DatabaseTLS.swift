@@ -9,14 +9,14 @@ package final class DatabaseTLS: Sendable {
     private static let cachedContextsMax = 256
 
     private let authority: TLSIdentity
-    private let isBelieved: Bool
+    private let isTrustedByServer: Bool
     /// The server's key and certificate.
     package let server: TLSIdentity
-    private let contexts = Mutex<[TransportAgreement: TLSContext]>([:])
+    private let contexts = Mutex<[NegotiatedTLS: TLSContext]>([:])
 
     /// - Parameter isBelieved: whether the server trusts the node's CA. Otherwise it would refuse the certificates, so none is presented.
-    package init(isBelieved: Bool) throws(TransportError) {
-        self.isBelieved = isBelieved
+    package init(isTrustedByServer: Bool) throws(TransportError) {
+        self.isTrustedByServer = isTrustedByServer
         authority = try TLSIdentity.make("ddbnode", .authority)
         server = try TLSIdentity.make("ddbnode database", .server(["localhost"]))
     }
@@ -25,9 +25,9 @@ package final class DatabaseTLS: Sendable {
     package var authorities: [UInt8] { authority.certificates }
 
     /// Returns a transport that mirrors the TLS parameters that a client negotiated with the node.
-    package func transport(like client: TransportAgreement) throws(TransportError) -> any Transport {
+    package func transport(like client: NegotiatedTLS) throws(TransportError) -> any Transport {
         if let known = contexts.withLock({ $0[client] }) { return try known.transport() }
-        let identity = try (isBelieved ? client.certificate : nil).map { (names) throws(TransportError) in
+        let identity = try (isTrustedByServer ? client.certificate : nil).map { (names) throws(TransportError) in
             try authority.issue(names.issuer, .authority).issue(names.subject, .client)
         }
         let new = try TLSContext.toServer(identity: identity, ciphers: client.version == "TLSv1.3" ? client.cipher : nil)

@@ -59,7 +59,7 @@ package final class Encryption: Sendable {
 
     private static func incoming(_ clients: ClientTLS?, _ secrets: Secrets?) throws(TransportError) -> TLSContext? {
         guard clients != nil || secrets != nil else { return nil }
-        return try TLSContext.forComers(clients, (secrets?.all ?? []).map(ClusterKey.init))
+        return try TLSContext.forIncoming(clients, (secrets?.all ?? []).map(ClusterKey.init))
     }
 
     // MARK: Nodes
@@ -69,7 +69,7 @@ package final class Encryption: Sendable {
         let methods = state.withLock(\.methods)
         guard let index = method(to: address, of: methods), let context = methods[index].context else { return }
         if methods.count > 1 {
-            channel.whenInsecure = { [weak self] in
+            channel.onTLSFailure = { [weak self] in
                 self?.fallbacks.withLock { $0[address] = ((index + 1) % methods.count, EventLoop.nowMs() + Self.fallbackMs) }
             }
         }

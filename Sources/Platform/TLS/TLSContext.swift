@@ -49,7 +49,7 @@ package final class TLSContext: @unchecked Sendable {
 
     /// Creates the context for incoming connections: clients see the certificate, and nodes use one of `keys`. If `clients` is nil, only
     /// nodes can connect.
-    package static func forComers(_ clients: ClientTLS?, _ keys: [ClusterKey]) throws(TransportError) -> TLSContext {
+    package static func forIncoming(_ clients: ClientTLS?, _ keys: [ClusterKey]) throws(TransportError) -> TLSContext {
         let context = try TLSContext(isServer: true, keys, minimum: clients?.minimum ?? .tls13)
         SSL_CTX_set_psk_find_session_callback(context.pointer, TLSTransport.findKey)
         SSL_CTX_set_num_tickets(context.pointer, 1)
@@ -135,7 +135,7 @@ package final class TLSContext: @unchecked Sendable {
 }
 
 extension TransportError {
-    static let speaksNone = TransportError("the other side speaks no TLS: upgrade it, or set tls.nodes to \"prefer\" until it is upgraded")
+    static let peerHasNoTLS = TransportError("the other side speaks no TLS: upgrade it, or set tls.nodes to \"prefer\" until it is upgraded")
 
     /// Creates an error that includes OpenSSL's reason, and clears OpenSSL's error queue.
     static func openSSL(_ what: String) -> TransportError {

@@ -10,7 +10,7 @@ final class TLSTransport: Transport {
     private(set) var isReady = false
     /// Whether the peer proved in the handshake that it knows the cluster secret.
     private(set) var isNode = false
-    private(set) var agreement: TransportAgreement?
+    private(set) var agreement: NegotiatedTLS?
     /// The pre-shared key that this connection uses.
     private(set) var key: ClusterKey?
     private var input = UnsafeRawBufferPointer(start: nil, count: 0)
@@ -39,33 +39,33 @@ final class TLSTransport: Transport {
     func begin(into wire: inout [UInt8]) throws(TransportError) { try writing(into: &wire) { () throws(TransportError) in try handshake() } }
 
     func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
-        -> OpenedBytes
+        -> DecryptedBytes
     {
         input = bytes
         defer { input = UnsafeRawBufferPointer(start: nil, count: 0) }
         return try writing(into: &wire) { () throws(TransportError) in
             if !isReady { try handshake() }
-            return isReady ? try read(into: room) : OpenedBytes(count: 0, isLast: false)
+            return isReady ? try read(into: room) : DecryptedBytes(count: 0, isLast: false)
         }
     }
 
-    private func read(into room: UnsafeMutableRawBufferPointer) throws(TransportError) -> OpenedBytes {
+    private func read(into room: UnsafeMutableRawBufferPointer) throws(TransportError) -> DecryptedBytes {
         var count = 0
         while count < room.count {
             Self.clearErrors()
             let new = SSL_read(ssl, room.baseAddress.map { $0 + count }, Int32(room.count - count))
             guard new <= 0 else {
                 count += Int(new)
-                if input.isEmpty, SSL_has_pending(ssl) == 0 { return OpenedBytes(count: count, isLast: false) }
+                if input.isEmpty, SSL_has_pending(ssl) == 0 { return DecryptedBytes(count: count, isLast: false) }
                 continue
             }
             switch SSL_get_error(ssl, new) {
-            case SSL_ERROR_WANT_READ: return OpenedBytes(count: count, isLast: false)
-            case SSL_ERROR_ZERO_RETURN: return OpenedBytes(count: count, isLast: true)
+            case SSL_ERROR_WANT_READ: return DecryptedBytes(count: count, isLast: false)
+            case SSL_ERROR_ZERO_RETURN: return DecryptedBytes(count: count, isLast: true)
             default: throw .openSSL("cannot decrypt the received TLS data")
             }
         }
-        return OpenedBytes(count: count, isLast: false)
+        return DecryptedBytes(count: count, isLast: false)
     }
 
     /// Clears this thread's OpenSSL error queue, so that stale errors are not blamed on the next call. Peeking is much cheaper than
@@ -104,7 +104,7 @@ final class TLSTransport: Transport {
             guard SSL_get_error(ssl, result) != SSL_ERROR_WANT_READ else { return }
             let error = TransportError.openSSL("the TLS handshake failed")
             // OpenSSL reports "wrong version number" if the peer does not use TLS at all.
-            throw context.isServer || !error.description.hasSuffix("wrong version number") ? error : .speaksNone
+            throw context.isServer || !error.description.hasSuffix("wrong version number") ? error : .peerHasNoTLS
         }
         isNode = isNode && SSL_session_reused(ssl) == 1
         guard context.isServer || context.keys.isEmpty || isNode else {
@@ -112,7 +112,7 @@ final class TLSTransport: Transport {
         }
         isReady = true
         let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init)
-        agreement = TransportAgreement(
+        agreement = NegotiatedTLS(
             version: String(cString: SSL_get_version(ssl)), cipher: String(cString: SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))),
             certificate: SSL_get_verify_result(ssl) == Int(X509_V_OK) ? certificate?.names : nil)
     }

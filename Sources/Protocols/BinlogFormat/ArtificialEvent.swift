@@ -47,7 +47,7 @@ package enum ArtificialEvent {
     ) -> [UInt8] {
         var fields: [UInt8] = []
         body(&fields)
-        return MadeEvent.event(
+        return SyntheticEvent.event(
             type, timestamp: 0, flags: flags, serverID: serverID, endPosition: endPosition, checksum: checksum, fields: fields)
     }
 }

@@ -23,7 +23,7 @@ package enum EpochMarker {
         func add(_ type: EventType, _ body: (inout [UInt8]) -> Void) {
             var fields: [UInt8] = []
             body(&fields)
-            out += MadeEvent.event(
+            out += SyntheticEvent.event(
                 type, timestamp: timestamp, flags: 0, serverID: gtid.server, endPosition: 0, checksum: checksum, fields: fields)
         }
         add(.gtid) {

@@ -19,7 +19,7 @@ package struct JournalSummary: Sendable, Equatable {
     /// The file's first event.
     package var formatDescription: FormatDescription?
     /// The GTID state at the start of the file, or nil if the file has no GTID list.
-    package var stateAtHead: [GTID]?
+    package var initialGTIDState: [GTID]?
     /// The first group that starts in the file, complete or not.
     package var first: GTID?
     /// The last complete group.
@@ -40,7 +40,7 @@ package struct JournalSummary: Sendable, Equatable {
     /// The position in domain 0 that the next transaction must follow, or nil if neither a group nor the GTID list has supplied one.
     fileprivate var before: Position? {
         if let lastOfCluster { return Position(lastOfCluster) }
-        return stateAtHead.map { Position($0.filter { $0.domain == 0 }.max { $0.sequence < $1.sequence }) }
+        return initialGTIDState.map { Position($0.filter { $0.domain == 0 }.max { $0.sequence < $1.sequence }) }
     }
 
     fileprivate mutating func ended(_ gtid: GTID) {
@@ -69,7 +69,7 @@ package struct JournalScanner: Sendable {
     /// The current event's header, once all 19 bytes have arrived.
     private var header: EventHeader?
     private var head: [UInt8] = []
-    private var sum = EventSum(eventBytes: 0)
+    private var sum = EventChecksumVerifier(eventBytes: 0)
 
     package init(checksum: @escaping Checksum) { self.checksum = checksum }
 
@@ -108,7 +108,7 @@ package struct JournalScanner: Sendable {
         try header.checkLength()
         if summary.formatDescription == nil, header.type != .formatDescription { throw .noFormatDescription }
         if [.formatDescription, .gtidList].contains(header.type), header.eventBytes > Self.headBytesMax { throw .tooLarge(bytes: header.eventBytes) }
-        sum = EventSum(eventBytes: header.eventBytes)
+        sum = EventChecksumVerifier(eventBytes: header.eventBytes)
         head.withUnsafeBytes { sum.take($0, checksum) }
         self.header = header
     }
@@ -163,8 +163,8 @@ package struct JournalScanner: Sendable {
         default:
             guard sum.isRight else { throw .badChecksum }
         }
-        if header.type == .gtidList, summary.first == nil, summary.stateAtHead == nil {
-            summary.stateAtHead = try withHead { event throws(BinlogError) in try GTIDList(event: event).gtids }
+        if header.type == .gtidList, summary.first == nil, summary.initialGTIDState == nil {
+            summary.initialGTIDState = try withHead { event throws(BinlogError) in try GTIDList(event: event).gtids }
         }
         let step = try receivedByTracker(header)
         if case .groupBegan(let gtid) = step, gtid.domain == 0, let before = summary.before, !before.isFollowed(by: gtid) {

@@ -1,9 +1,9 @@
 /// The reason why a request is invalid. The start of the next request is then unknown, so the connection must close.
-package struct HTTPProblem: Error, Equatable {
+package struct HTTPParseError: Error, Equatable {
     package let status: HTTPStatus
-    package let words: String
+    package let explanation: String
 
-    init(_ status: HTTPStatus, _ words: String) { (self.status, self.words) = (status, words) }
+    init(_ status: HTTPStatus, _ explanation: String) { (self.status, self.explanation) = (status, explanation) }
 }
 
 /// Parses a connection's bytes into requests, and rejects anything that a proxy in front could parse differently. Source: RFC 9112.
@@ -25,7 +25,7 @@ package struct HTTPReader {
     }
 
     /// Returns the next request, or nil if none is complete yet.
-    package mutating func next() throws(HTTPProblem) -> HTTPRequest? {
+    package mutating func next() throws(HTTPParseError) -> HTTPRequest? {
         if begun == nil, let head = try consumeHead() {
             let request = try Self.request(head)
             begun = (request, try Self.bodyBytes(request.headers))
@@ -37,7 +37,7 @@ package struct HTTPReader {
     }
 
     /// Consumes the request line and header lines up to the empty line. Returns nil if they are incomplete.
-    private mutating func consumeHead() throws(HTTPProblem) -> [ArraySlice<UInt8>]? {
+    private mutating func consumeHead() throws(HTTPParseError) -> [ArraySlice<UInt8>]? {
         bytes = bytes.drop { $0 == .lineFeed || $0 == .carriageReturn }
         let room = bytes.prefix(Self.headBytesMax)
         if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.notHTTP }
@@ -47,30 +47,32 @@ package struct HTTPReader {
             return room[..<end].withoutReturn.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutReturn)
         }
         searched = room.count
-        guard searched < Self.headBytesMax else { throw HTTPProblem(.headTooLarge, "the request headers are longer than \(Self.headBytesMax) bytes") }
+        guard searched < Self.headBytesMax else {
+            throw HTTPParseError(.headTooLarge, "the request headers are longer than \(Self.headBytesMax) bytes")
+        }
         return nil
     }
 
-    private static let notHTTP = HTTPProblem(.badRequest, "this port speaks HTTP, but the data is not an HTTP request")
+    private static let notHTTP = HTTPParseError(.badRequest, "this port speaks HTTP, but the data is not an HTTP request")
 
-    private static func request(_ lines: [ArraySlice<UInt8>]) throws(HTTPProblem) -> HTTPRequest {
+    private static func request(_ lines: [ArraySlice<UInt8>]) throws(HTTPParseError) -> HTTPRequest {
         let words = lines[0].split(separator: 0x20, omittingEmptySubsequences: false)
         guard words.count == 3, words[0].isToken, words[2].starts(with: "HTTP/".utf8), lines[0].allSatisfy({ (0x20...0x7e).contains($0) })
         else { throw notHTTP }
         let isOld = words[2].text == "HTTP/1.0"
-        guard isOld || words[2].text == "HTTP/1.1" else { throw HTTPProblem(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1") }
+        guard isOld || words[2].text == "HTTP/1.1" else { throw HTTPParseError(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1") }
         let headers = try headers(lines.dropFirst())
         let (path, query) = try target(words[1])
         let closes = isOld || headers["connection"]?.lowercased().contains("close") ?? false
         return HTTPRequest(method: words[0].text, path: path, query: query, headers: headers, keepsConnection: !closes)
     }
 
-    private static func headers(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPProblem) -> [String: String] {
-        guard lines.count <= headersMax else { throw HTTPProblem(.headTooLarge, "the request has more than \(headersMax) header lines") }
+    private static func headers(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPParseError) -> [String: String] {
+        guard lines.count <= headersMax else { throw HTTPParseError(.headTooLarge, "the request has more than \(headersMax) header lines") }
         var headers: [String: String] = [:]
         for line in lines {
             guard let colon = line.firstIndex(of: UInt8(ascii: ":")), line[..<colon].isToken, line.allSatisfy({ $0 >= 0x20 || $0 == 0x09 }) else {
-                throw HTTPProblem(.badRequest, "a header line is not of the form `name: value`")
+                throw HTTPParseError(.badRequest, "a header line is not of the form `name: value`")
             }
             var value = line[(colon + 1)...].drop { $0 <= 0x20 }
             while let last = value.last, last <= 0x20 { value.removeLast() }
@@ -80,19 +82,21 @@ package struct HTTPReader {
         return headers
     }
 
-    private static func bodyBytes(_ headers: [String: String]) throws(HTTPProblem) -> Int {
+    private static func bodyBytes(_ headers: [String: String]) throws(HTTPParseError) -> Int {
         guard headers["transfer-encoding"] == nil else {
-            throw HTTPProblem(.lengthRequired, "Transfer-Encoding is not supported; send the body with Content-Length")
+            throw HTTPParseError(.lengthRequired, "Transfer-Encoding is not supported; send the body with Content-Length")
         }
         guard let text = headers["content-length"] else { return 0 }
         guard !text.isEmpty, text.utf8.allSatisfy({ (0x30...0x39).contains($0) }) else {
-            throw HTTPProblem(.badRequest, "Content-Length is not a single number")
+            throw HTTPParseError(.badRequest, "Content-Length is not a single number")
         }
-        guard let count = Int(text), count <= bodyBytesMax else { throw HTTPProblem(.bodyTooLarge, "the body is longer than \(bodyBytesMax) bytes") }
+        guard let count = Int(text), count <= bodyBytesMax else {
+            throw HTTPParseError(.bodyTooLarge, "the body is longer than \(bodyBytesMax) bytes")
+        }
         return count
     }
 
-    private static func target(_ whole: ArraySlice<UInt8>) throws(HTTPProblem) -> (path: String, query: [String: String]) {
+    private static func target(_ whole: ArraySlice<UInt8>) throws(HTTPParseError) -> (path: String, query: [String: String]) {
         let scheme = ["http://", "https://"].first { whole.starts(with: $0.utf8) }
         let target = scheme.map { whole.dropFirst($0.utf8.count).drop { !"/?".utf8.contains($0) } } ?? whole
         let path = target.prefix { $0 != UInt8(ascii: "?") }
@@ -104,12 +108,12 @@ package struct HTTPReader {
         return (path.isEmpty ? "/" : path.text, query)
     }
 
-    private static func decoded(_ text: ArraySlice<UInt8>) throws(HTTPProblem) -> String {
+    private static func decoded(_ text: ArraySlice<UInt8>) throws(HTTPParseError) -> String {
         var (rest, bytes) = (text, ArraySlice<UInt8>())
         while var byte = rest.popFirst() {
             if byte == UInt8(ascii: "%") {
                 guard rest.count >= 2, let value = UInt8(rest.prefix(2).text, radix: 16) else {
-                    throw HTTPProblem(.badRequest, "a % in the query is not followed by two hexadecimal digits")
+                    throw HTTPParseError(.badRequest, "a % in the query is not followed by two hexadecimal digits")
                 }
                 (byte, rest) = (value, rest.dropFirst(2))
             }

@@ -19,14 +19,14 @@ package struct HTTPRequest: Equatable, Sendable {
     }
 
     /// Whether a browser sent the request on behalf of a page from another origin.
-    package var isOfOtherSite: Bool {
+    package var isCrossOrigin: Bool {
         if let site = headers["sec-fetch-site"] { return site != "same-origin" && site != "none" }
         guard let origin = headers["origin"] else { return false }
         return !["http://", "https://"].contains { $0 + (headers["host"] ?? "") == origin }
     }
 
     /// Whether the Host header is absent, `localhost` or an IP address, none of which DNS rebinding can redirect.
-    package var namesAddress: Bool {
+    package var hasAddressAsHost: Bool {
         guard let host = headers["host"]?.prefix(while: { $0 != ":" }) else { return true }
         return host == "localhost" || host.hasPrefix("[") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }
     }

@@ -54,7 +54,7 @@ package enum ClientCommand: Equatable, Sendable {
         }
     }
 
-    private static func read(_ code: UInt8, _ body: PayloadReader, _ capabilities: Capabilities) throws(ShortPayload) -> ClientCommand? {
+    private static func read(_ code: UInt8, _ body: PayloadReader, _ capabilities: Capabilities) throws(TruncatedPayloadError) -> ClientCommand? {
         var reader = body
         switch code {
         case 0x01: return .quit
@@ -89,7 +89,7 @@ package enum ClientCommand: Equatable, Sendable {
 }
 
 extension ClientCommand.ChangeUser {
-    fileprivate init(_ reader: inout PayloadReader, _ capabilities: Capabilities) throws(ShortPayload) {
+    fileprivate init(_ reader: inout PayloadReader, _ capabilities: Capabilities) throws(TruncatedPayloadError) {
         user = [UInt8](try reader.nulTerminated())
         auth = [UInt8](capabilities.contains(.secureConnection) ? try reader.shortString() : try reader.nulTerminated())
         let name = [UInt8](try reader.nulTerminated())

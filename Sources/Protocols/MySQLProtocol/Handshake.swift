@@ -81,14 +81,14 @@ package struct HandshakeResponse: Sendable, Equatable {
     /// The client's connection attributes, unparsed.
     package var attributes: [UInt8] = []
     /// Whether the packet is only an SSLRequest. The full response then follows over TLS.
-    package private(set) var asksForTLS = false
+    package private(set) var isSSLRequest = false
 
     package init(capabilities: Capabilities, user: [UInt8]) { (self.capabilities, self.user) = (capabilities, user) }
 
-    package init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
+    package init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         var reader = PayloadReader(payload)
         let low = try reader.integer(UInt32.self)
-        guard Capabilities(rawValue: UInt64(low)).contains(.protocol41) else { throw ShortPayload() }
+        guard Capabilities(rawValue: UInt64(low)).contains(.protocol41) else { throw TruncatedPayloadError() }
         // Skip the client's maximum packet size.
         _ = try reader.integer(UInt32.self)
         collation = try reader.integer(UInt8.self)
@@ -97,7 +97,7 @@ package struct HandshakeResponse: Sendable, Equatable {
         let isMariaDB = low & UInt32(Capabilities.longPassword.rawValue) == 0
         capabilities = Capabilities(rawValue: UInt64(low) | (isMariaDB ? UInt64(high) << 32 : 0))
         guard !reader.rest.isEmpty || !capabilities.contains(.tls) else {
-            (user, asksForTLS) = ([], true)
+            (user, isSSLRequest) = ([], true)
             return
         }
         user = [UInt8](try reader.nulTerminated())
@@ -117,7 +117,7 @@ package struct HandshakeResponse: Sendable, Equatable {
     }
 
     /// The SSLRequest payload, which is sent in plaintext before the full response is sent over TLS.
-    var wishForTLS: [UInt8] {
+    var sslRequestPayload: [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(littleEndian: UInt32(truncatingIfNeeded: capabilities.rawValue))
         bytes.append(littleEndian: UInt32(1 << 30))
@@ -128,7 +128,7 @@ package struct HandshakeResponse: Sendable, Equatable {
     }
 
     package var payload: [UInt8] {
-        var bytes = wishForTLS
+        var bytes = sslRequestPayload
         bytes.append(nulTerminated: user)
         if capabilities.contains(.lengthEncodedAuth) {
             bytes.append(lengthEncoded: auth)

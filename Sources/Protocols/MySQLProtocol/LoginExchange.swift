@@ -6,9 +6,9 @@ package struct ServerGreeting: Sendable, Equatable {
     package var connectionID: UInt32
     package var capabilities: Capabilities
 
-    package init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
+    package init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         var reader = PayloadReader(payload)
-        guard try reader.integer(UInt8.self) == 10 else { throw ShortPayload() }
+        guard try reader.integer(UInt8.self) == 10 else { throw TruncatedPayloadError() }
         version = String(decoding: try reader.nulTerminated(), as: UTF8.self)
         connectionID = try reader.integer(UInt32.self)
         _ = try reader.bytes(8 + 1)
@@ -67,7 +67,7 @@ package struct LoginExchange: Sendable {
         var response = response
         response.capabilities.formIntersection(greeting.capabilities)
         guard response.capabilities.contains(.tls) else { return .send(PacketWriter.framed(response.payload, sequence: sequence)) }
-        let wish = PacketWriter.framed(response.wishForTLS, sequence: sequence)
+        let wish = PacketWriter.framed(response.sslRequestPayload, sequence: sequence)
         sequence &+= 1
         return .sendSecurely(wish, PacketWriter.framed(response.payload, sequence: sequence))
     }

@@ -15,7 +15,7 @@ package struct LoginOptions: Hashable, Sendable {
         (self.countsFoundRows, self.sendsFiles, self.collation) = (countsFoundRows, sendsFiles, collation)
     }
 
-    package var isUsual: Bool { !countsFoundRows && !sendsFiles && collation == nil && sqlMode == nil && !ignoresSpace }
+    package var isAllDefaults: Bool { !countsFoundRows && !sendsFiles && collation == nil && sqlMode == nil && !ignoresSpace }
 
     /// The character set of the collation, such as `latin1` for `latin1_swedish_ci`.
     package var charset: String? { collation.map { String($0.prefix { $0 != "_" }) } }

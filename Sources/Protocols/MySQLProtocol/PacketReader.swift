@@ -20,7 +20,7 @@ package enum Packet {
 }
 
 /// A chunk of a payload that is delivered as it arrives.
-package struct PayloadPiece {
+package struct PayloadChunk {
     /// The bytes, valid only during the callback.
     package let bytes: UnsafeRawBufferPointer
     /// The length of the packet that starts with this chunk, or nil if the chunk continues the previous packet.
@@ -66,7 +66,7 @@ package struct PacketReader: Sendable {
     package var heldBytes: Int { buffer.capacity + gathered.capacity }
 
     /// Removes and returns the bytes that were received but not yet delivered.
-    package mutating func takeRest() -> [UInt8] {
+    package mutating func drainRemainingBytes() -> [UInt8] {
         defer { (buffer, start) = ([], 0) }
         return Array(buffer[start...])
     }
@@ -99,7 +99,7 @@ package struct PacketReader: Sendable {
     }
 
     /// Like `next`, but delivers a payload larger than `wholeBytesMax` in chunks as it arrives. The first chunk has at least that size.
-    package mutating func nextPiece<Value>(wholeBytesMax: Int, _ body: (PayloadPiece) -> Value) throws(PacketError) -> Value? {
+    package mutating func nextPiece<Value>(wholeBytesMax: Int, _ body: (PayloadChunk) -> Value) throws(PacketError) -> Value? {
         if var payload = partial {
             if payload.left == 0 {
                 guard let (count, _) = try nextLength(after: payload.bytes) else { return nil }
@@ -111,7 +111,7 @@ package struct PacketReader: Sendable {
         }
         guard let (count, _) = try nextLength(after: 0) else { return nil }
         guard count > wholeBytesMax else {
-            return try next { payload, _ in body(PayloadPiece(bytes: payload, packetBytes: payload.count, isFirst: true, isLast: true)) }
+            return try next { payload, _ in body(PayloadChunk(bytes: payload, packetBytes: payload.count, isFirst: true, isLast: true)) }
         }
         guard buffer.count - start - Packet.headerBytes >= wholeBytesMax else { return nil }
         start += Packet.headerBytes
@@ -120,12 +120,12 @@ package struct PacketReader: Sendable {
 
     /// A non-generic `nextPiece` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is
     /// ready.
-    package mutating func handOutPiece(wholeBytesMax: Int, _ body: (PayloadPiece) -> Void) throws(PacketError) -> Bool {
+    package mutating func deliverNextChunk(wholeBytesMax: Int, _ body: (PayloadChunk) -> Void) throws(PacketError) -> Bool {
         try nextPiece(wholeBytesMax: wholeBytesMax, body) != nil
     }
 
     /// Delivers the buffered part of the current packet.
-    private mutating func deliverChunk<Value>(_ payload: PartialPayload, isFirst: Bool, _ body: (PayloadPiece) -> Value) -> Value? {
+    private mutating func deliverChunk<Value>(_ payload: PartialPayload, isFirst: Bool, _ body: (PayloadChunk) -> Value) -> Value? {
         let piece = buffer[start...].prefix(payload.left)
         guard !piece.isEmpty || payload.left == 0 else { return nil }
         let begins = payload.left == payload.packetBytes
@@ -135,7 +135,7 @@ package struct PacketReader: Sendable {
         let isLast = payload.left == 0 && !payload.continues
         partial = isLast ? nil : payload
         return piece.withUnsafeBytes {
-            body(PayloadPiece(bytes: $0, packetBytes: begins ? payload.packetBytes : nil, isFirst: isFirst, isLast: isLast))
+            body(PayloadChunk(bytes: $0, packetBytes: begins ? payload.packetBytes : nil, isFirst: isFirst, isLast: isLast))
         }
     }
 

@@ -4,7 +4,7 @@ package enum PacketWriter {
     ///
     /// A payload of 16 MiB - 1 or more is split into several packets. The last is always shorter than that, and may be empty.
     package static func frame(lead: UInt8? = nil, _ payload: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
-        var packets = PacketsUnderWay(payloadBytes: payload.count + (lead == nil ? 0 : 1))
+        var packets = StreamingPacketWriter(payloadBytes: payload.count + (lead == nil ? 0 : 1))
         if let lead { withUnsafeBytes(of: lead) { packets.append($0, sequence: &sequence, into: &output) } }
         packets.append(payload, sequence: &sequence, into: &output)
     }
@@ -33,7 +33,7 @@ package enum PacketWriter {
 }
 
 /// Frames one payload of known length whose bytes arrive in chunks.
-package struct PacketsUnderWay: Sendable {
+package struct StreamingPacketWriter: Sendable {
     /// The number of payload bytes that belong to packets not yet started.
     private var payloadLeft: Int
     /// The number of bytes remaining in the current packet.

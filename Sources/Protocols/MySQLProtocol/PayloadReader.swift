@@ -1,5 +1,5 @@
 /// The error thrown when a payload ends in the middle of a field.
-package struct ShortPayload: Error {
+package struct TruncatedPayloadError: Error {
     package init() {}
 }
 
@@ -11,43 +11,43 @@ package struct PayloadReader {
 
     package init(_ payload: UnsafeRawBufferPointer) { rest = payload }
 
-    package mutating func bytes(_ count: Int) throws(ShortPayload) -> UnsafeRawBufferPointer {
-        guard count >= 0, count <= rest.count else { throw ShortPayload() }
+    package mutating func bytes(_ count: Int) throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
+        guard count >= 0, count <= rest.count else { throw TruncatedPayloadError() }
         defer { rest = UnsafeRawBufferPointer(rebasing: rest[count...]) }
         return UnsafeRawBufferPointer(rebasing: rest[..<count])
     }
 
-    package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type) throws(ShortPayload) -> Value {
+    package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type) throws(TruncatedPayloadError) -> Value {
         Value(littleEndian: try bytes(MemoryLayout<Value>.size).loadUnaligned(as: type))
     }
 
     /// Reads up to the next zero byte, and skips that byte.
-    package mutating func nulTerminated() throws(ShortPayload) -> UnsafeRawBufferPointer {
-        guard let end = rest.firstIndex(of: 0) else { throw ShortPayload() }
+    package mutating func nulTerminated() throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
+        guard let end = rest.firstIndex(of: 0) else { throw TruncatedPayloadError() }
         let text = try bytes(end)
         _ = try bytes(1)
         return text
     }
 
     /// Reads a string with a one-byte length prefix.
-    package mutating func shortString() throws(ShortPayload) -> UnsafeRawBufferPointer {
+    package mutating func shortString() throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
         try bytes(Int(integer(UInt8.self)))
     }
 
     /// Reads a length-encoded integer of 1, 3, 4 or 9 bytes. Throws at the NULL and error markers.
-    package mutating func lengthEncodedInteger() throws(ShortPayload) -> UInt64 {
+    package mutating func lengthEncodedInteger() throws(TruncatedPayloadError) -> UInt64 {
         switch try integer(UInt8.self) {
         case 0xfc: return UInt64(try integer(UInt16.self))
         case 0xfd: return UInt64(try integer(UInt16.self)) | UInt64(try integer(UInt8.self)) << 16
         case 0xfe: return try integer(UInt64.self)
-        case 0xfb, 0xff: throw ShortPayload()
+        case 0xfb, 0xff: throw TruncatedPayloadError()
         case let small: return UInt64(small)
         }
     }
 
     /// Reads a string prefixed by a length-encoded integer.
-    package mutating func lengthEncodedString() throws(ShortPayload) -> UnsafeRawBufferPointer {
-        guard let count = Int(exactly: try lengthEncodedInteger()) else { throw ShortPayload() }
+    package mutating func lengthEncodedString() throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
+        guard let count = Int(exactly: try lengthEncodedInteger()) else { throw TruncatedPayloadError() }
         return try bytes(count)
     }
 }

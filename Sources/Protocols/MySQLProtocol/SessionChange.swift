@@ -12,7 +12,7 @@ package struct SessionChange: Sendable, Equatable {
     /// The new current database; empty if none is selected.
     package var schema: [UInt8]?
     /// Whether any session state changed, such as a variable, a temporary table or a prepared statement.
-    package var isAny = false
+    package var hasStateChange = false
 
     /// The complete session state information, unparsed.
     package var told: [UInt8] = []
@@ -25,7 +25,7 @@ package struct SessionChange: Sendable, Equatable {
 
     package init() {}
 
-    init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
+    init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         told = [UInt8](payload)
         var reader = PayloadReader(payload)
         while !reader.rest.isEmpty {
@@ -35,7 +35,7 @@ package struct SessionChange: Sendable, Equatable {
             case Kind.systemVariables:
                 while !entry.rest.isEmpty { note(try entry.lengthEncodedString(), try entry.lengthEncodedString()) }
             case Kind.schema: schema = [UInt8](try entry.lengthEncodedString())
-            case Kind.stateChange: isAny = true
+            case Kind.stateChange: hasStateChange = true
             default: break
             }
         }

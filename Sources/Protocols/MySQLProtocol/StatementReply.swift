@@ -216,7 +216,7 @@ package struct StatementReply: Sendable {
 extension ColumnDefinition {
     private static let fixedBytes = 12
 
-    package init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
+    package init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         self.payload = [UInt8](payload)
         var reader = PayloadReader(payload)
         // Skip the catalog, schema, table alias and table. The column's alias comes next, then its original name.
@@ -287,7 +287,7 @@ extension ColumnDefinition {
 
 extension StatementEnd {
     /// Parses an OK packet that starts with either 0x00 or 0xfe.
-    init(payload: UnsafeRawBufferPointer) throws(ShortPayload) {
+    init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         var reader = PayloadReader(payload)
         _ = try reader.integer(UInt8.self)
         affected = try reader.lengthEncodedInteger()

@@ -6,7 +6,7 @@ package enum ElectionReply: Equatable, Sendable {
     case vote(VoteReply)
     /// The responder's member list.
     case members(String)
-    case standing(PeerStanding)
+    case standing(PeerStatus)
     /// The responder's epoch.
     case epoch(Epoch)
     /// The in-sync set that a witness has on disk.
@@ -29,7 +29,7 @@ package enum ElectionReply: Equatable, Sendable {
             case (_, .members(let text)?): .members(text)
             case (_, .record(let record)?): .record(record)
             case ("vote", _): VoteReply(fields).map { .vote($0) }
-            case ("standing", _): PeerStanding(fields).map { .standing($0) }
+            case ("standing", _): PeerStatus(fields).map { .standing($0) }
             case (let first, _): first.flatMap { Epoch(told: $0) }.map { .epoch($0) }
             }
         guard let reply else { return nil }
@@ -38,7 +38,7 @@ package enum ElectionReply: Equatable, Sendable {
 }
 
 extension [ElectionReply] {
-    package var standing: PeerStanding? { lazy.compactMap { if case .standing(let standing) = $0 { standing } else { nil } }.first }
+    package var standing: PeerStatus? { lazy.compactMap { if case .standing(let standing) = $0 { standing } else { nil } }.first }
     package var members: String? { lazy.compactMap { if case .members(let text) = $0 { text } else { nil } }.first }
     package var epoch: Epoch? { lazy.compactMap { if case .epoch(let epoch) = $0 { epoch } else { nil } }.first }
     package var record: InSyncRecord? { lazy.compactMap { if case .record(let record) = $0 { record } else { nil } }.first }

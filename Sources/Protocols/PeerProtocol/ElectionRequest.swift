@@ -97,7 +97,7 @@ extension VoteReply {
     }
 }
 
-extension PeerStanding {
+extension PeerStatus {
     /// A release that does not know of short logs takes the longer row for no answer: then nobody counts on this node.
     package var fields: [String?] {
         ["standing", "\(id)", "\(epoch)", leads ? "leads" : follows ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]

@@ -12,7 +12,7 @@ package enum ReplyEvent: Equatable, Sendable {
 
 extension ReplyEvent {
     /// Whether this event completes the response to a request. A procedure call or a multi-statement request has several results.
-    package var endsAnswer: Bool {
+    package var endsResponse: Bool {
         switch self {
         case .ok(let pairs), .end(let pairs): pairs["more"] != "1"
         case .error, .endError: true

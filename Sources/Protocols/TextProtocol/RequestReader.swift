@@ -22,7 +22,7 @@ package struct RequestReader: Sendable {
         case body(bytes: Int, skipped: Bool)
         /// Discarding the rest of an oversized body. The buffer is empty.
         case skippingBody(bytes: UInt64)
-        /// After `.link`: bytes are buffered for `takeRest` and not parsed.
+        /// After `.link`: bytes are buffered for `drainRemainingBytes` and not parsed.
         case handedOver
         /// After a fatal error or the end of input.
         case closed
@@ -103,7 +103,7 @@ package struct RequestReader: Sendable {
     }
 
     /// Removes and returns the bytes that followed the `.link` line.
-    package mutating func takeRest() -> [UInt8] {
+    package mutating func drainRemainingBytes() -> [UInt8] {
         consume(head..<buffer.count, next: buffer.count)
     }
 }
@@ -135,7 +135,7 @@ extension RequestReader {
             }
             return .sql(consume(head..<end, next: next))
         }
-        let line = DotLine(buffer[head..<end])
+        let line = DotCommandLine(buffer[head..<end])
         advance(to: next)
         return perform(line)
     }
@@ -148,7 +148,7 @@ extension RequestReader {
 
     private static let httpVersion = Array(" HTTP/1.".utf8)
 
-    private mutating func perform(_ line: DotLine) -> Request? {
+    private mutating func perform(_ line: DotCommandLine) -> Request? {
         switch line {
         case .command(let command):
             if case .link = command { state = .handedOver }

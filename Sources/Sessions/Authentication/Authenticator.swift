@@ -15,14 +15,15 @@ package final class Authenticator {
     let logins: any LoginService
     let pool: ConnectionPool
     private let lookups: ControlConnection
-    private let rights: RightsAge
+    private let rights: PrivilegeGeneration
     private let relayedLogins: RelayedLogins
-    private var accounts = KnownAccounts()
-    private var recentLogins = RecentLogins()
+    private var accounts = AccountCache()
+    private var recentLogins = LoginCache()
 
     /// - Parameter lookups: a connection of the node's administrator account.
     package init(
-        _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection, rights: RightsAge
+        _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection,
+        rights: PrivilegeGeneration
     ) {
         (self.node, self.slots, self.logins, self.pool, self.lookups, self.rights) = (node, slots, logins, pool, lookups, rights)
         relayedLogins = RelayedLogins(node.loop)
@@ -34,7 +35,7 @@ package final class Authenticator {
     }
 
     /// Returns the account with its password hash, if the database accepted the same login a moment ago.
-    func cachedLogin(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: TransportAgreement?) -> DatabaseAccount? {
+    func cachedLogin(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: NegotiatedTLS?) -> DatabaseAccount? {
         let age = rights.value
         guard node.facts.notReady == nil, let entries = accounts.find(account.user, age: age), let response else { return nil }
         guard let hash = response.passwordHash(by: entries.hashes) else {
@@ -49,8 +50,7 @@ package final class Authenticator {
 
     /// Adds the password hash to the account if the client's response is right, and the TLS parameters if the account requires TLS.
     /// Without the hash, the database must challenge the client itself.
-    func complete(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: TransportAgreement?, done: @escaping (DatabaseAccount) -> Void)
-    {
+    func complete(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void) {
         let response = response.flatMap { $0.answer.isEmpty ? nil : $0 }
         guard response != nil || agreement != nil else { return done(account) }
         func completed(by entries: AccountEntries) -> DatabaseAccount {
@@ -78,10 +78,10 @@ package final class Authenticator {
     /// - Parameter evict: must disconnect the client, which kept other logins waiting.
     func prove(
         _ account: DatabaseAccount, _ relay: any LoginRelay, evict: @escaping (_ hasBegun: Bool) -> Void,
-        done: @escaping (Result<ProvenLogin, PoolError>) -> Void
+        done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
     ) {
         let age = rights.value
-        let finish: (Result<ProvenLogin, PoolError>) -> Void = { [self] result in
+        let finish: (Result<VerifiedLogin, PoolError>) -> Void = { [self] result in
             if case .success(let login) = result { recentLogins.note(login, of: account, age: age, nowMs: EventLoop.nowMs()) }
             done(result)
         }
@@ -93,7 +93,7 @@ package final class Authenticator {
                 finish(result)
             }
         }
-        relayedLogins.enter(relay, placesMax: runningMax, begin: begin, turnOut: evict)
+        relayedLogins.enter(relay, slotsMax: runningMax, begin: begin, evict: evict)
     }
 
     /// The database may well be up while the node is not ready, so the node's reason comes first.

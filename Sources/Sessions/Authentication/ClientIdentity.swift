@@ -67,7 +67,7 @@ package final class ClientIdentity {
 
     private var node: NodeView { authenticator.node }
     package var isConnected: Bool { peer != nil }
-    package var agreement: TransportAgreement? { peer?.transport?.agreement }
+    package var agreement: NegotiatedTLS? { peer?.transport?.agreement }
 
     /// Whether the client may do everything without an account.
     package var isOperator: Bool {
@@ -122,7 +122,7 @@ package final class ClientIdentity {
 
     private func auditFailure(of user: String) {
         let details = [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine")]
-        AuditLog.node.add(AuditLog.failedLogin, details, isAnybodys: true)
+        AuditLog.node.add(AuditLog.failedLogin, details, isUnprivileged: true)
     }
 
     // MARK: Logins with a known secret
@@ -174,7 +174,7 @@ package final class ClientIdentity {
             case .success:
                 loggedIn(as: account)
                 done(nil)
-            case .failure(.refused(let error)) where !error.isAccountsLimit: reject(account.user, done)
+            case .failure(.refused(let error)) where !error.isAccountLimit: reject(account.user, done)
             case .failure(let error): done(authenticator.loginError(error))
             }
         }
@@ -226,8 +226,8 @@ package final class ClientIdentity {
         }
     }
 
-    private func challengeEnded(_ result: Result<ProvenLogin, PoolError>, user: String, _ done: @escaping Done) {
-        let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountsLimit } else { false }
+    private func challengeEnded(_ result: Result<VerifiedLogin, PoolError>, user: String, _ done: @escaping Done) {
+        let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
         // This counts for a client that has disconnected too: a second challenge told it that the password was wrong.
         if isWrong {
             authenticator.slots.recordWrongPassword()

@@ -33,14 +33,14 @@ package struct ForwardedLogin: Equatable, Sendable {
         return bytes
     }
 
-    private static func agreement(_ reader: inout PayloadReader) throws(ShortPayload) -> TransportAgreement? {
+    private static func agreement(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> NegotiatedTLS? {
         let kind = try reader.integer(UInt8.self)
         guard kind > 0 else { return nil }
         let version = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
         let cipher = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
-        guard kind > 1 else { return TransportAgreement(version: version, cipher: cipher, certificate: nil) }
+        guard kind > 1 else { return NegotiatedTLS(version: version, cipher: cipher, certificate: nil) }
         let names = CertificateNames(subject: [UInt8](try reader.lengthEncodedString()), issuer: [UInt8](try reader.lengthEncodedString()))
-        return TransportAgreement(version: version, cipher: cipher, certificate: names)
+        return NegotiatedTLS(version: version, cipher: cipher, certificate: names)
     }
 
     package var packed: [UInt8] {
@@ -49,7 +49,7 @@ package struct ForwardedLogin: Equatable, Sendable {
         return bytes + Self.bytes(of: account)
     }
 
-    package init(_ reader: inout PayloadReader) throws(ShortPayload) {
+    package init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         seal = [UInt8](try reader.lengthEncodedString())
         let isHash = try reader.integer(UInt8.self) != 0
         let user = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)

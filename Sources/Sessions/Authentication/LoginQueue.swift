@@ -18,7 +18,7 @@ import NodeLogging
     private static let connectionsMax = 16
 
     private let context: NodeContext
-    private let rights: RightsWatch
+    private let rights: PrivilegeWatch
     private let pool: ConnectionPool
     private var limit = LoginRateLimiter()
     /// Those that wait, by their sessions' numbers.
@@ -26,7 +26,7 @@ import NodeLogging
     private var timer: TimerID?
     private var lastToldMs = Int.min / 2
 
-    package init(_ context: NodeContext, _ rights: RightsWatch, _ age: RightsAge) {
+    package init(_ context: NodeContext, _ rights: PrivilegeWatch, _ age: PrivilegeGeneration) {
         self.context = context
         self.rights = rights
         pool = ConnectionPool(context.loop, limits: PoolLimits(connectionsMax: Self.connectionsMax, idleMs: 1000), rights: age)
@@ -55,7 +55,7 @@ import NodeLogging
     package func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping Done) {
         admit(session, from: host, hasFailed: hasFailed) { [self] in
             pool.prove(account) { [self] result in
-                let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountsLimit } else { false }
+                let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
                 guard case .success = result else {
                     loginEnded(from: host, isWrong: isWrong) {}
                     return done(result)
@@ -106,14 +106,14 @@ import NodeLogging
     }
 
     private func tell(_ wrong: Int, _ host: PeerHost) {
-        guard wrong >= LoginRateLimiter.guessesMin, EventLoop.nowMs() - lastToldMs >= Self.toldMs else { return }
+        guard wrong >= LoginRateLimiter.failuresMin, EventLoop.nowMs() - lastToldMs >= Self.toldMs else { return }
         lastToldMs = EventLoop.nowMs()
         context.log.warning("somebody guesses passwords; their logins are slowed down", ["from": "\(host)", "wrong": "\(wrong)"])
     }
 
     /// For `.status`.
-    package var words: String {
-        let all = limit.guessers(nowMs: EventLoop.nowMs())
+    package var explanation: String {
+        let all = limit.suspects(nowMs: EventLoop.nowMs())
         guard !all.isEmpty else { return "none" }
         let more = all.count > 3 ? " and \(all.count - 3) more" : ""
         return all.prefix(3).map { "\($0.wrong) wrong passwords from \($0.host)" }.joined(separator: ", ") + more

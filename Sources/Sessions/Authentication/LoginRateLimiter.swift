@@ -12,9 +12,9 @@ struct LoginRateLimiter {
     static let rememberedMs = 60_000
     static let hostsMax = 10_000
     /// So many wrong passwords are more than people mistype.
-    static let guessesMin = 10
+    static let failuresMin = 10
 
-    private struct Visitor {
+    private struct AddressState {
         /// By then all that it tried is paid for.
         var paidMs: Int
         var wrong = 0
@@ -37,7 +37,7 @@ struct LoginRateLimiter {
         }
     }
 
-    private var visitors: [PeerHost: Visitor] = [:]
+    private var visitors: [PeerHost: AddressState] = [:]
     private var waitingHosts: Set<PeerHost> = []
 
     var isWaiting: Bool { !waitingHosts.isEmpty }
@@ -45,7 +45,7 @@ struct LoginRateLimiter {
     /// Somebody wants to log in; gives the logins that may go on now.
     mutating func came(_ login: UInt64, from host: PeerHost, hasFailed: Bool, nowMs: Int) -> [UInt64] {
         if visitors[host] == nil, visitors.count >= Self.hostsMax { makeRoom(nowMs) }
-        var visitor = visitors[host] ?? Visitor(paidMs: nowMs)
+        var visitor = visitors[host] ?? AddressState(paidMs: nowMs)
         if hasFailed { visitor.again.append(login) } else { visitor.first.append(login) }
         return go(on: host, visitor, nowMs)
     }
@@ -57,7 +57,7 @@ struct LoginRateLimiter {
         return going
     }
 
-    private mutating func go(on host: PeerHost, _ visitor: Visitor, _ nowMs: Int) -> [UInt64] {
+    private mutating func go(on host: PeerHost, _ visitor: AddressState, _ nowMs: Int) -> [UInt64] {
         var visitor = visitor
         let going = visitor.next(nowMs)
         if visitor.isWaiting { waitingHosts.insert(host) } else { waitingHosts.remove(host) }
@@ -67,7 +67,7 @@ struct LoginRateLimiter {
 
     /// A login that went on is over; gives how many wrong passwords came from there lately.
     mutating func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int {
-        var visitor = visitors[host] ?? Visitor(paidMs: nowMs)
+        var visitor = visitors[host] ?? AddressState(paidMs: nowMs)
         if isWrong {
             visitor.wrong = visitor.lastWrongMs < nowMs - Self.rememberedMs ? 1 : visitor.wrong + 1
             visitor.lastWrongMs = nowMs
@@ -94,8 +94,8 @@ struct LoginRateLimiter {
     }
 
     /// Who guesses, the most first.
-    func guessers(nowMs: Int) -> [(host: PeerHost, wrong: Int)] {
-        visitors.filter { $0.value.wrong >= Self.guessesMin && $0.value.lastWrongMs >= nowMs - Self.rememberedMs }
+    func suspects(nowMs: Int) -> [(host: PeerHost, wrong: Int)] {
+        visitors.filter { $0.value.wrong >= Self.failuresMin && $0.value.lastWrongMs >= nowMs - Self.rememberedMs }
             .map { (host: $0.key, wrong: $0.value.wrong) }.sorted { $0.wrong > $1.wrong }
     }
 }

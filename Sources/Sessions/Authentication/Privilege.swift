@@ -28,7 +28,7 @@ package enum Privilege {
             guard client.isConnected else { return }
             switch result {
             case .success(let error): done(refusal(of: account.user, error))
-            case .failure(.refused(let error)) where !error.isAccountsLimit:
+            case .failure(.refused(let error)) where !error.isAccountLimit:
                 let reason = "the database does not let \(account.user) in any more (\(error.text))"
                 done(ReplyError(.auth, "\(reason); log in again: .auth <user> <password>"))
             case .failure(let error): done(error.reply)
@@ -45,7 +45,7 @@ package enum Privilege {
             return done(ReplyError(.adminRefused, message))
         }
         // A connection keeps the privileges that it logged in with.
-        client.authenticator.pool.noticeRights()
+        client.authenticator.pool.checkPrivilegeGeneration()
         guard client.authenticator.pool.isCurrent(connection) else {
             return done(ReplyError(.adminRefused, "accounts or the node's role have changed since \(user) logged in; connect again"))
         }

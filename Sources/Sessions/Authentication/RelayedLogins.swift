@@ -8,7 +8,7 @@ final class RelayedLogins {
         let relay: any LoginRelay
         let cameMs = EventLoop.nowMs()
         let begin: () -> Void
-        let turnOut: (_ hasBegun: Bool) -> Void
+        let evict: (_ hasBegun: Bool) -> Void
     }
 
     /// They take one in so many of the pool's connections.
@@ -20,18 +20,18 @@ final class RelayedLogins {
     private static let lookMs = 100
 
     private let loop: EventLoop
-    private var placesMax = 1
+    private var slotsMax = 1
     private var running: [Login] = []
     private var waiting: [Login] = []
     private var timer: TimerID?
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// `begin` is called in its turn, and `leave` must follow it. `turnOut` must disconnect the client.
-    func enter(_ relay: any LoginRelay, placesMax: Int, begin: @escaping () -> Void, turnOut: @escaping (_ hasBegun: Bool) -> Void) {
-        self.placesMax = max(1, placesMax)
-        if waiting.count == Self.waitingMax { waiting.removeFirst().turnOut(false) }
-        waiting.append(Login(relay: relay, begin: begin, turnOut: turnOut))
+    /// `begin` is called in its turn, and `leave` must follow it. `evict` must disconnect the client.
+    func enter(_ relay: any LoginRelay, slotsMax: Int, begin: @escaping () -> Void, evict: @escaping (_ hasBegun: Bool) -> Void) {
+        self.slotsMax = max(1, slotsMax)
+        if waiting.count == Self.waitingMax { waiting.removeFirst().evict(false) }
+        waiting.append(Login(relay: relay, begin: begin, evict: evict))
         proceed()
     }
 
@@ -43,7 +43,7 @@ final class RelayedLogins {
 
     private func proceed() {
         // The newest first: under a flood the oldest have given up already.
-        while running.count < placesMax, let next = waiting.popLast() {
+        while running.count < slotsMax, let next = waiting.popLast() {
             running.append(next)
             next.begin()
         }
@@ -56,8 +56,8 @@ final class RelayedLogins {
         let late = waiting.prefix { nowMs - $0.cameMs > Self.waitMs }
         waiting.removeFirst(late.count)
         let silent = running.filter { nowMs - ($0.relay.askedMs ?? nowMs) > Self.answerMs }
-        for login in late { login.turnOut(false) }
-        for login in silent.prefix(waiting.count) { login.turnOut(true) }
+        for login in late { login.evict(false) }
+        for login in silent.prefix(waiting.count) { login.evict(true) }
         proceed()
     }
 }

@@ -39,7 +39,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private var replicaVariables = ReplicaVariables()
     private var registration: (command: [UInt8], serverID: UInt32)?
     private var replySequence: UInt8 = 1
-    var ahead: [(request: ClientRequest, shape: ReplyShape)] = []
+    var ahead: [(request: ClientRequest, shape: ReplyEncoding)] = []
     private(set) lazy var session = service.newSession(self, replies)
 
     init(_ service: ClientService, _ channel: Channel) throws(Digests.NoRandomness) {
@@ -56,7 +56,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     func greet() {
         let greeting = Greeting(
             serverVersion: service.environment.serverVersion, connectionID: session.connectionID, salt: salts[0],
-            capabilities: service.environment.common.encryption.servesClients ? Offer.capabilities.union(.tls) : Offer.capabilities,
+            capabilities: service.environment.common.encryption.servesClients
+                ? ServerCapabilities.capabilities.union(.tls) : ServerCapabilities.capabilities,
             collation: service.environment.greeting.collation, status: service.environment.greeting.status)
         replies.send(greeting.payload, sequence: 0)
         service.environment.loop.after(milliseconds: Authenticator.loginMs) { [weak self] in
@@ -139,8 +140,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         }
     }
 
-    func ask(_ request: ClientRequest, _ shape: ReplyShape = .result) { ahead.append((request, shape.beginning(at: replySequence))) }
-    private func ask(_ sql: String, _ kind: ReplyShape.Kind = .result) { ask(.sql(Array(sql.utf8)), ReplyShape(kind: kind)) }
+    func ask(_ request: ClientRequest, _ shape: ReplyEncoding = .result) { ahead.append((request, shape.beginning(at: replySequence))) }
+    private func ask(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { ask(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
     func refuse(_ number: UInt16, _ state: String, _ message: String) {
         ask(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
     }
@@ -150,19 +151,19 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .quit: ask(.command(.quit), .nothing)
         case .ping: ask(.command(.ping), .done)
         case .query(let sql):
-            if answerReplica(sql) || replies.tellsRefusal(to: sql) { return }
+            if answerReplica(sql) || replies.answersWarningsQuery(to: sql) { return }
             let sql = replies.tracking.taken(from: sql, session.lexicalMode)
-            ask(DotCommand.request(sql) ?? .sql(sql), ReplyShape(kind: .result, isCall: ReplyShape.isCall(sql)))
+            ask(DotCommand.request(sql) ?? .sql(sql), ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
         case .enterDatabase(let name): ask(.sql(SQLText.use(name)))
-        case .listFields(let table, let pattern): ask(.statement(table + [0] + pattern, .fieldList), ReplyShape(kind: .fields))
+        case .listFields(let table, let pattern): ask(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fields))
         case .refresh(let what): refresh(what)
-        case .statistics: ask(Offer.statistics, .text)
+        case .statistics: ask(ServerCapabilities.statistics, .text)
         case .listProcesses: ask("SHOW PROCESSLIST")
         case .kill(let id): ask("KILL \(id)")
         case .setMultiStatements(let isOn):
             session.allowMultipleStatements(isOn)
-            ask(.command(.ping), ReplyShape(kind: .end))
-        case .resetConnection: reset(then: ReplyShape.done, database: session.database)
+            ask(.command(.ping), ReplyEncoding(kind: .end))
+        case .resetConnection: reset(then: ReplyEncoding.done, database: session.database)
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
         case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.values(payload)) }
@@ -182,7 +183,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             ask(statement.hasCursor ? .closeCursor(statement.id) : .command(.ping), .done)
         case .fetch(let id, let rows):
             guard let statement = statements[id] else { return refuseUnknown(id, "FETCH") }
-            ask(.statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))), ReplyShape(kind: .fetched))
+            ask(.statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))), ReplyEncoding(kind: .fetched))
         case .registerReplica(let command, let serverID):
             registration = (command, serverID)
             ask(.command(.ping), .done)
@@ -192,14 +193,14 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     }
 
     private func refresh(_ what: UInt8) {
-        let names = Offer.refreshed(what)
+        let names = ServerCapabilities.refreshed(what)
         guard let last = names.last else { return refuse(1047, "08S01", "Unknown command: FLUSH by bits \(what)") }
         for name in names.dropLast() { ask("FLUSH \(name)", .nothing) }
         ask("FLUSH \(last)")
     }
 
     /// The session is as new, in the same database.
-    private func reset(then shape: ReplyShape, database: [UInt8]?) {
+    private func reset(then shape: ReplyEncoding, database: [UInt8]?) {
         replies.tracking = SessionTracking()
         closeStatements()
         ask(.command(.reset), database == nil ? shape : .nothing)
@@ -234,7 +235,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         guard !statements.isFull else {
             return refuse(1461, "42000", "Can't create more than max_prepared_stmt_count statements (current value: \(ClientStatements.countMax))")
         }
-        ask(.statement(sql, .preparation), ReplyShape(kind: .preparation(statements.add(sql))))
+        ask(.statement(sql, .preparation), ReplyEncoding(kind: .preparation(statements.add(sql))))
     }
 
     private func execute(_ id: UInt32, _ verb: String, _ form: (ClientStatement) -> StatementForm) {
@@ -246,8 +247,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
             )
         }
-        let (form, isCall) = (form(statement), ReplyShape.isCall(statement.sql))
-        ask(.statement(statement.sql, form), ReplyShape(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
+        let (form, isCall) = (form(statement), ReplyEncoding.isCall(statement.sql))
+        ask(.statement(statement.sql, form), ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
     }
 
     func closeStatements() {
@@ -269,7 +270,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         state = .over
         packets = PacketReader(payloadBytesMax: 0)
         closeStatements()
-        var last = ReplyShape.result
+        var last = ReplyEncoding.result
         last.endsWithFailure = true
         replies.expect(last)
         return true

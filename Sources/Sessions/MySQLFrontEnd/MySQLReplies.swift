@@ -11,7 +11,7 @@ final class MySQLReplies: ReplySink {
     var capabilities: Capabilities = []
     var tracking = SessionTracking()
     /// Those of the requests that are not answered, in their order.
-    private var shapes: Deque<ReplyShape> = []
+    private var shapes: Deque<ReplyEncoding> = []
     /// Of the next packet.
     private var sequence: UInt8 = 0
     private var hasBegun = false
@@ -48,17 +48,17 @@ final class MySQLReplies: ReplySink {
     }
 
     var isFull: Bool { channel.isFull }
-    var isOver: Bool { !channel.takesMore }
+    var isOver: Bool { !channel.acceptsWrites }
     var writtenBytes: UInt64 { channel.writtenTotal }
 
     /// The next request's reply is written like that.
-    func expect(_ shape: ReplyShape) { shapes.append(shape) }
+    func expect(_ shape: ReplyEncoding) { shapes.append(shape) }
     var isInStep: Bool { shapes.isEmpty }
 
     // MARK: Packets
 
     /// Nil: nobody has asked for anything.
-    private func begin() -> ReplyShape? {
+    private func begin() -> ReplyEncoding? {
         guard let shape = shapes.first else { return nil }
         if !hasBegun { (hasBegun, sequence) = (true, shape.sequence) }
         return shape
@@ -169,7 +169,7 @@ final class MySQLReplies: ReplySink {
         }
     }
 
-    func piece(_ piece: PayloadPiece) {
+    func piece(_ piece: PayloadChunk) {
         switch begin()?.kind {
         case .result?, .fetched?: endColumns()
         case .preparation?, .nothing?, .done?, .end?, .fields?, .text?, nil: return
@@ -259,7 +259,7 @@ final class MySQLReplies: ReplySink {
         if !end.more { self.end() }
     }
 
-    private func isRows(_ shape: ReplyShape) -> Bool {
+    private func isRows(_ shape: ReplyEncoding) -> Bool {
         switch shape.kind {
         case .fetched, .fields: true
         case .result, .nothing, .done, .end, .preparation, .text: false
@@ -283,7 +283,7 @@ final class MySQLReplies: ReplySink {
     }
 
     /// Answers who asks for the warnings of what the node itself refused, of which the database knows nothing.
-    func tellsRefusal(to sql: [UInt8]) -> Bool {
+    func answersWarningsQuery(to sql: [UInt8]) -> Bool {
         guard let refusal, isInStep, !sql.dropLast().contains(UInt8(ascii: ";")),
             ["SHOW WARNINGS", "SHOW ERRORS"].contains(SQLText.firstWords(2, of: sql))
         else { return false }

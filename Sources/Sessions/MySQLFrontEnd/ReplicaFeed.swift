@@ -19,7 +19,7 @@ final class ReplicaFeed: BinlogRelayOwner {
 
     func mayBegin(_ transaction: GTID) -> Bool { session.maySend(transaction) { [weak self] in self?.relay?.resume() } }
 
-    func relayed(_ piece: PayloadPiece) -> Bool {
+    func relayed(_ piece: PayloadChunk) -> Bool {
         channel.write { out in
             if let bytes = piece.packetBytes { PacketWriter.head(bytes: bytes, sequence: &sequence, into: &out) }
             out.append(contentsOf: piece.bytes)

@@ -18,16 +18,16 @@ package final class ClientService {
     package let environment: SessionEnvironment
     package private(set) var sessions: [UInt64: ClientSession] = [:]
     /// The connections that found no free slot, until their first line shows whether they are nodes.
-    package let unidentified: Doorstep
+    package let unidentified: PreAuthConnectionLimiter
     /// HTTP connections take no client slot.
-    package let httpConnections: Doorstep
+    package let httpConnections: PreAuthConnectionLimiter
     private var isReclaiming = false
     private var whenDrained: (() -> Void)?
 
     init(_ environment: SessionEnvironment) {
         self.environment = environment
-        unidentified = Doorstep(environment.loop, milliseconds: Doorstep.proofMs)
-        httpConnections = Doorstep(environment.loop, milliseconds: Authenticator.loginMs)
+        unidentified = PreAuthConnectionLimiter(environment.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs)
+        httpConnections = PreAuthConnectionLimiter(environment.loop, milliseconds: Authenticator.loginMs)
         environment.pool.lacking = { [weak self] in self?.reclaimConnectionLater() }
         tickLater()
     }
@@ -40,7 +40,7 @@ package final class ClientService {
     package var hasFreeSlot: Bool { slots.count < limits.connectionsMax }
 
     /// The error for a client that is turned away.
-    package func admissionError(_ shortage: Shortages.Kind) -> ReplyError {
+    package func admissionError(_ shortage: ResourceShortages.Kind) -> ReplyError {
         let message =
             shortage == .descriptors
             ? "this node has no descriptor left for clients; try again later, or raise its open-files limit"
@@ -131,7 +131,7 @@ package final class ClientService {
         environment.loop.after(milliseconds: Self.tickMs) { [self] in
             environment.meter.add(delayUs: max(0, Int(EventLoop.now() - beganNs) / 1000 - Self.tickMs * 1000))
             for session in Array(sessions.values) { sweep(session) }
-            if environment.common.output.isSpent { environment.ranOut(of: .replyMemory) }
+            if environment.common.output.isExhausted { environment.reportShortage(of: .replyMemory) }
             environment.lanes.trim()
             tickLater()
         }

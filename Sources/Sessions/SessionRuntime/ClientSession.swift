@@ -1,5 +1,3 @@
-import TextProtocol
-import AdminAPI
 import AdminAPI
 import AdminService
 package import Authentication
@@ -14,6 +12,7 @@ import NodeCore
 import SessionMachine
 package import StatementGate
 import TLS
+import TextProtocol
 
 /// One client's session, whatever protocol it speaks. It answers the client's requests in order: statements through `StatementDriver`,
 /// everything else through `SessionCommands`.
@@ -51,7 +50,7 @@ package final class ClientSession: TurnEndWork {
     package var database: [UInt8]? { scope.local.database }
     package var lexicalMode: LexicalMode { scope.state.modes(local: statements.local.connection.mode).primary }
     /// The database's hash of the password that the client proved, if it is known.
-    package var provenHash: [UInt8]? { identity.account?.passwordHash.map(Digests.sha1) ?? identity.boundConnection?.provenHash }
+    package var verifiedCredential: [UInt8]? { identity.account?.passwordHash.map(Digests.sha1) ?? identity.boundConnection?.verifiedCredential }
     var isDriver: Bool { scope.state.isDriver }
     var isIdle: Bool { unanswered == 0 && pipeline.isEmpty }
 
@@ -100,7 +99,7 @@ package final class ClientSession: TurnEndWork {
         receiver.send(file: bytes)
         guard receiver.isFull else { return }
         client?.pauseReading()
-        receiver.drainedAgain = { [weak self] in if let self, !isReadingPaused { client?.resumeReading() } }
+        receiver.onSendBufferDrained = { [weak self] in if let self, !isReadingPaused { client?.resumeReading() } }
     }
 
     /// Kills the current request. A slave forwards one at a time, and its kill may arrive before that one has begun.

@@ -120,7 +120,7 @@ struct SessionCommands {
             if case .success(let outcome?) = result { return session.answer(outcome.fields) }
             // Two nodes that each take the other for the master would ask each other forever.
             guard scope.state.isForwarded else { return statements.askMasterForOutcome(of: id) }
-            session.answer(ReplyError(.notMaster, "only the master knows; it is at \(environment.node.masterWords)"))
+            session.answer(ReplyError(.notMaster, "only the master knows; it is at \(environment.node.masterDescription)"))
         }
     }
 }

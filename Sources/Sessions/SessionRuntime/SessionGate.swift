@@ -8,7 +8,7 @@ import StatementGate
 
 /// Applies the statement gate to a session's texts, under the session's lexical mode and the node's role and settings.
 struct SessionGate {
-    private typealias Reading = Result<Classification, Unsorted>
+    private typealias Reading = Result<Classification, ClassificationError>
 
     let scope: SessionScope
     let connection: SessionConnection
@@ -19,7 +19,9 @@ struct SessionGate {
     func verdict(on text: [UInt8], _ form: StatementForm) -> (GateVerdict, LexicalMode) {
         let (mode, otherMode) = scope.state.modes(local: connection.mode)
         var (sql, reading) = (text, read(text, form, mode))
-        while case .success(let kind) = reading, let rewritten = kind.tellingOfAll(sql) ?? environment.node.endpoints.substituted(in: sql, kind) {
+        while case .success(let kind) = reading,
+            let rewritten = kind.withExplicitSessionScope(sql) ?? environment.node.endpoints.substituted(in: sql, kind)
+        {
             (sql, reading) = (rewritten, read(rewritten, form, mode))
         }
         var verdict = GateVerdict((try? reading.get()).map { Statement(sql, $0, form: form) }, refusal: refusal(of: reading))
@@ -64,7 +66,7 @@ struct SessionGate {
     }
 
     private func refusal(of reading: Reading, as role: Role, _ options: GateOptions) -> ReplyError? {
-        let decision = decide(reading, role: role, options: options, session: connection.shape, master: environment.node.masterWords)
+        let decision = decide(reading, role: role, options: options, session: connection.shape, master: environment.node.masterDescription)
         guard case .refuse(let refusal) = decision else { return nil }
         return ReplyError(ProtocolErrorCode(rawValue: refusal.code.rawValue) ?? .unknownStatement, refusal.message)
     }

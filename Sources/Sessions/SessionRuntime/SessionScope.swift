@@ -48,7 +48,7 @@ protocol FileReceiver: AnyObject {
     func send(file bytes: [UInt8])
     var isFull: Bool { get }
     /// Called once, when the receiver can take more or has closed.
-    var drainedAgain: (() -> Void)? { get set }
+    var onSendBufferDrained: (() -> Void)? { get set }
 }
 
 extension MariaDBConnection: FileReceiver {}

@@ -12,7 +12,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private static let outputBytesMaxBeforeLogin = 8 << 10
 
     private let outputBytesMax: Int
-    private let door: TextDoor
+    private let door: TextAcceptor
     private let channel: Channel
     private let replies: TextReplies
     private var reader = RequestReader(lineBytesMax: 0)
@@ -21,7 +21,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private var hasBegun = false
     private(set) lazy var session = door.service.newSession(self, replies)
 
-    init(_ door: TextDoor, _ channel: Channel) {
+    init(_ door: TextAcceptor, _ channel: Channel) {
         self.door = door
         self.channel = channel
         replies = TextReplies(channel)
@@ -88,10 +88,10 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     }
 
     /// Another node, whose connection belongs to the node's own loop from now on.
-    private func isNode(_ take: @escaping @LoopActor @Sendable (any NodeArrivals, Connection, [UInt8]) -> Void) {
-        let (nodes, rest) = (door.nodes, reader.takeRest())
+    private func isNode(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
+        let (nodes, rest) = (door.nodes, reader.drainRemainingBytes())
         session.ended()
-        guard let connection = channel.giveAway() else { return }
+        guard let connection = channel.detachConnection() else { return }
         LoopActor.post { take(nodes, connection, rest) }
     }
 

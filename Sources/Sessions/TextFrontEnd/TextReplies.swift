@@ -13,12 +13,12 @@ final class TextReplies: ReplySink {
     /// The client has a part of a row.
     private var isWithinRow = false
     private var columnCount = 0
-    private var parts = RowParts(count: 0)
+    private var parts = StreamingRowParser(count: 0)
 
     init(_ channel: Channel) { self.channel = channel }
 
     var isFull: Bool { channel.isFull }
-    var isOver: Bool { !channel.takesMore }
+    var isOver: Bool { !channel.acceptsWrites }
     var writtenBytes: UInt64 { channel.writtenTotal }
 
     func columns(_ columns: [ColumnDefinition]) {
@@ -39,8 +39,8 @@ final class TextReplies: ReplySink {
         }
     }
 
-    func piece(_ piece: PayloadPiece) {
-        if piece.isFirst { parts = RowParts(count: columnCount) }
+    func piece(_ piece: PayloadChunk) {
+        if piece.isFirst { parts = StreamingRowParser(count: columnCount) }
         let isSound = parts.take(piece.bytes) { part($0) }
         if !isSound || piece.isLast && !parts.isWhole { channel.closeWhenSent() }
     }

@@ -16,7 +16,7 @@ package struct Membership: Sendable {
         case unreadable
         /// The file is corrupt, for the given reason.
         case damaged(String)
-        case fault(ListFault)
+        case fault(MemberListError)
         case system(SystemError)
     }
 
@@ -26,12 +26,12 @@ package struct Membership: Sendable {
     private var refused: String?
 
     /// Reads the file. Without a file no node is known, unless `isExpected` says that one must exist.
-    package init(path: String, own: NodeIdentity, isExpected: Bool = false) throws(StoredProblem) {
+    package init(path: String, own: NodeIdentity, isExpected: Bool = false) throws(MembershipFileError) {
         self.path = path
         do throws(Problem) {
             try read(own, isExpected)
         } catch {
-            throw StoredProblem(path: path, problem: error)
+            throw MembershipFileError(path: path, problem: error)
         }
     }
 
@@ -118,7 +118,7 @@ package struct Membership: Sendable {
     }
 
     /// The decision about a list received from another node.
-    package enum Offer: Equatable {
+    package enum ServerCapabilities: Equatable {
         /// The list is newer and consistent.
         case newer(MemberList)
         /// This node's list is at least as new, or the same list was rejected before.
@@ -128,10 +128,10 @@ package struct Membership: Sendable {
 
     /// - Parameter isOfMaster: whether the list comes from the master that this node follows. If so, an unforced list replaces a forced
     /// one, whatever their stamps.
-    package mutating func offered(_ text: String, to own: NodeIdentity, isOfMaster: Bool = false) -> Offer {
+    package mutating func offered(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false) -> ServerCapabilities {
         do throws(Problem) {
             guard let list = Self.parse(text) else { throw .unreadable }
-            let replacesForced = isOfMaster && self.list.isForced && !list.isForced
+            let replacesForced = isFromMaster && self.list.isForced && !list.isForced
             guard replacesForced || list.configuration.stamp > configuration.stamp else { return .known }
             if let fault = list.fault(for: own) { throw .fault(fault) }
             return .newer(list)

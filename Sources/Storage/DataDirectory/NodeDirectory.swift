@@ -159,20 +159,20 @@ package import SystemIO
     package func keep(gaveWay: Bool) throws(SystemError) { if state.gaveWay != gaveWay { try keep { $0.gaveWay = gaveWay } } }
 
     /// Must be called before the database accepts its first write.
-    package func keepWrote() throws(SystemError) {
+    package func storeWrote() throws(SystemError) {
         guard !state.wrote else { return }
         try keep { $0.wrote = true }
     }
 
     /// Must be called only after the journal's mark is durable.
-    package func keepMarksJournal() throws(SystemError) { if !state.marksJournal { try keep { $0.marksJournal = true } } }
+    package func storeMarksJournal() throws(SystemError) { if !state.marksJournal { try keep { $0.marksJournal = true } } }
 
     package func keep(pausedFor master: NodeID?) throws(SystemError) { if state.pausedFor != master { try keep { $0.pausedFor = master } } }
 
-    package func keepRemoved(_ isRemoved: Bool) throws(SystemError) { try keep { $0.isRemoved = isRemoved } }
+    package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try keep { $0.isRemoved = isRemoved } }
 
     /// Records that a member list exists, so that a missing file is an error from now on.
-    package func keepListed() throws(SystemError) { if !state.isListed { try keep { $0.isListed = true } } }
+    package func storeListed() throws(SystemError) { if !state.isListed { try keep { $0.isListed = true } } }
 
     /// Store true before the member list that requires it, and false after the list.
     package func keep(othersMayElect: Bool) throws(SystemError) {
@@ -180,7 +180,7 @@ package import SystemIO
     }
 
     /// Must be called before another node receives a transaction that may not be durable here.
-    package func keepReadAhead() throws(SystemError) {
+    package func storeReadAhead() throws(SystemError) {
         guard let boot = Self.currentBoot else { throw SystemError("read the machine's boot_id", ENOENT) }
         guard !state.readAhead || state.boot != boot else { return }
         try keep {
@@ -190,7 +190,7 @@ package import SystemIO
     }
 
     /// Records that everything another node may have received is durable here.
-    package func keepNothingAhead() throws(SystemError) { if state.readAhead { try keep { $0.readAhead = false } } }
+    package func clearReadAhead() throws(SystemError) { if state.readAhead { try keep { $0.readAhead = false } } }
 
     /// Whether a power failure may have lost transactions here that other nodes have. New writes would reuse their GTIDs for different
     /// content.
@@ -221,7 +221,7 @@ package import SystemIO
     package var machineRestarted: Bool { state.boot != nil && state.boot != Self.currentBoot }
 
     /// Records that the database runs during the current boot.
-    package func keepBoot() throws(SystemError) {
+    package func storeBootID() throws(SystemError) {
         guard state.boot != Self.currentBoot else { return }
         state.boot = Self.currentBoot
         try save()
@@ -234,7 +234,7 @@ package import SystemIO
         try save()
     }
 
-    private static var currentBoot: String? { MachineStart.id }
+    private static var currentBoot: String? { MachineBoot.id }
 
     private func save() throws(SystemError) { try TextFile.replaceChecked(Self.statePath(path), with: state.text) }
 }

@@ -17,7 +17,7 @@ package enum TextFile {
     /// The reason a checksummed file cannot be used.
     package enum Problem: Error, CustomStringConvertible {
         case system(SystemError)
-        case damaged(CheckedText.Damage)
+        case damaged(ChecksummedText.Damage)
 
         package var description: String {
             switch self {
@@ -35,8 +35,8 @@ package enum TextFile {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try readBytes(path) } catch { throw .system(error) }
         guard let bytes else { return nil }
-        do throws(CheckedText.Damage) {
-            if let text = try CheckedText.text(of: bytes) { return .checked(text) }
+        do throws(ChecksummedText.Damage) {
+            if let text = try ChecksummedText.text(of: bytes) { return .checked(text) }
         } catch {
             throw .damaged(error)
         }
@@ -46,7 +46,9 @@ package enum TextFile {
     private static func readBytes(_ path: String) throws(SystemError) -> [UInt8]? { try FileIO.readAll(path, bytesMax: bytesMax) }
 
     /// Like `replace`, but prepends a line with the length and checksum.
-    package static func replaceChecked(_ path: String, with text: String) throws(SystemError) { try replace(path, with: CheckedText.checked(text)) }
+    package static func replaceChecked(_ path: String, with text: String) throws(SystemError) {
+        try replace(path, with: ChecksummedText.checked(text))
+    }
 
     /// Replaces the file atomically and durably. A crash leaves the old content or the new, never a mix.
     package static func replace(_ path: String, with text: String) throws(SystemError) {

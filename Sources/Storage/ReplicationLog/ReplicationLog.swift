@@ -77,7 +77,7 @@ package import NodeLogging
         guard directory.state.readAhead, !directory.mayLackWhatItSent else { return }
         do {
             try BinlogFiles(binlogDirectory).syncNewest()
-            try directory.keepNothingAhead()
+            try directory.clearReadAhead()
         } catch {
             log.warning("the binlog's end could not be synced", ["error": "\(error)"])
         }

@@ -39,7 +39,7 @@ struct AwaitCommand: ParsableCommand {
                 if first == nil { first = Sample(last) }
                 if answer == nil || last == answer { return output.show(report(from, first)) }
             } catch {
-                last = error.words
+                last = error.explanation
                 session?.end()
                 session = nil
             }

@@ -43,7 +43,7 @@ struct ChurnCommand: ParsableCommand {
                 // The signal that ends the run interrupts the call under way.
                 if EarlyEnd.isWanted { break }
                 failed += 1
-                firstFailure = firstFailure ?? error.words
+                firstFailure = firstFailure ?? error.explanation
             }
         }
         try show(schedule.taken, in: Double(monotonicNs() - beganNs) / 1e9, latency, failed, firstFailure)

@@ -142,9 +142,9 @@ final class Load {
         case .ok:
             answered += 1
             count(start, now)
-        case .failed(let words):
+        case .failed(let explanation):
             answered += 1
-            fail(words)
+            fail(explanation)
         case .unintelligible:
             fail("bytes that are no reply")
         }
@@ -158,9 +158,9 @@ final class Load {
         latency.record(now > start ? now - start : 0)
     }
 
-    private func fail(_ words: String) {
+    private func fail(_ explanation: String) {
         failed += 1
-        firstFailure = firstFailure ?? words
+        firstFailure = firstFailure ?? explanation
     }
 
     private func lose(_ connection: Connection) {

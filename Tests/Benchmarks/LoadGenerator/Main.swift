@@ -25,7 +25,7 @@ enum Main {
             var command = try LoadGenerator.parseAsRoot()
             try command.run()
         } catch let failure as Failure {
-            printError("loadgen: \(failure.words)")
+            printError("loadgen: \(failure.explanation)")
             exit(1)
         } catch {
             end(with: error)
@@ -42,9 +42,9 @@ enum Main {
 
 /// What ends a run early, in words.
 struct Failure: Error {
-    let words: String
+    let explanation: String
 
-    init(_ words: String) { self.words = words }
+    init(_ explanation: String) { self.explanation = explanation }
 
     /// `call` failed just now.
     static func ofCall(_ call: String) -> Failure { Failure("\(call): \(String(cString: strerror(errno)))") }

@@ -34,7 +34,7 @@ final class Session {
             var offset = 0
             switch replies.next(in: bytes, from: &offset) {
             case .ok: return replies.lastValue
-            case .failed(let words): throw Failure(words)
+            case .failed(let explanation): throw Failure(explanation)
             case .unintelligible: throw Failure("bytes that are no reply")
             case nil: continue
             }

@@ -49,7 +49,7 @@ package struct Measurements: Sendable {
         package let name: String
         package let what: String
         package let passed: Bool
-        package let words: String
+        package let explanation: String
     }
 
     /// The line that could not be read.
@@ -57,7 +57,7 @@ package struct Measurements: Sendable {
         package let line: String
     }
 
-    package private(set) var facts: [(what: String, words: String)] = []
+    package private(set) var facts: [(what: String, explanation: String)] = []
     package private(set) var rows: [Row] = []
     package private(set) var values: [Value] = []
     package private(set) var costs: [Cost] = []
@@ -76,7 +76,7 @@ package struct Measurements: Sendable {
         case ("row", 6): return takeRow(fields)
         case ("value", 4): return takeValue(fields)
         case ("cost", 4): return takeCost(fields)
-        case ("limit", 4): limits.append(Limit(name: fields[0], what: fields[1], passed: fields[2] == "pass", words: fields[3]))
+        case ("limit", 4): limits.append(Limit(name: fields[0], what: fields[1], passed: fields[2] == "pass", explanation: fields[3]))
         default: return false
         }
         return true

@@ -15,7 +15,7 @@ package struct ResultTable: Sendable {
     }
 
     private var facts: String {
-        measurements.facts.map { "- \($0.what): \($0.words)" }.joined(separator: "\n")
+        measurements.facts.map { "- \($0.what): \($0.explanation)" }.joined(separator: "\n")
     }
 
     private var comparisonTable: String {
@@ -50,7 +50,7 @@ package struct ResultTable: Sendable {
     private var limitTable: String {
         table(
             head: ["limit", "what", "", "seen"],
-            rows: measurements.limits.map { ["`\($0.name)`", $0.what, $0.passed ? "pass" : "FAIL", $0.words] })
+            rows: measurements.limits.map { ["`\($0.name)`", $0.what, $0.passed ? "pass" : "FAIL", $0.explanation] })
     }
 
     private func table(head: [String], rows: [[String]]) -> String {
@@ -72,12 +72,12 @@ package struct ResultTable: Sendable {
     // MARK: JSON
 
     package var json: String {
-        let facts = measurements.facts.map { "{\"what\":\(quoted($0.what)),\"words\":\(quoted($0.words))}" }
+        let facts = measurements.facts.map { "{\"what\":\(quoted($0.what)),\"words\":\(quoted($0.explanation))}" }
         let costs = measurements.costs.map {
             "{\"name\":\(quoted($0.name)),\"side\":\(quoted($0.side)),\"process\":\(quoted($0.process)),\"cpu_us\":\(decimal($0.number, places: 3))}"
         }
         let limits = measurements.limits.map {
-            "{\"name\":\(quoted($0.name)),\"what\":\(quoted($0.what)),\"passed\":\($0.passed),\"seen\":\(quoted($0.words))}"
+            "{\"name\":\(quoted($0.name)),\"what\":\(quoted($0.what)),\"passed\":\($0.passed),\"seen\":\(quoted($0.explanation))}"
         }
         return """
             {"facts":[\(facts.joined(separator: ",\n"))],

@@ -43,10 +43,10 @@ struct TextReplies: Sendable {
                 return nil
             }
             isInRows = false
-            return line.begins(with: "\\. ERR ") ? .failed(line.words(after: 7)) : .ok
+            return line.begins(with: "\\. ERR ") ? .failed(line.explanation(after: 7)) : .ok
         }
         if line.begins(with: "OK") { return .ok }
-        if line.begins(with: "ERR ") { return .failed(line.words(after: 4)) }
+        if line.begins(with: "ERR ") { return .failed(line.explanation(after: 4)) }
         guard line.begins(with: "ROWS ") else { return .unintelligible }
         isInRows = true
         return nil
@@ -71,7 +71,7 @@ extension UnsafeRawBufferPointer {
     }
 
     /// The text from `start`, cut after 250 bytes.
-    func words(after start: Int) -> String {
+    func explanation(after start: Int) -> String {
         String(decoding: dropFirst(start).prefix(250), as: UTF8.self)
     }
 }

@@ -167,15 +167,15 @@ final class Client {
     /// A request that must succeed.
     @discardableResult func ok(_ request: String, at location: SourceLocation = #_sourceLocation) throws -> Reply {
         let reply = try run(request)
-        guard reply.error == nil else { throw Refused(description: "\(location): \(request.prefix(300)): \(reply.words)") }
+        guard reply.error == nil else { throw Refused(description: "\(location): \(request.prefix(300)): \(reply.explanation)") }
         return reply
     }
 
     /// A request that must be refused, with that code; what was said.
     @discardableResult func refused(_ code: String, _ request: String, at location: SourceLocation = #_sourceLocation) throws -> String {
         let reply = try run(request)
-        try #require(reply.error?.code == code, "\(request.prefix(300)): \(reply.words)", sourceLocation: location)
-        return reply.words
+        try #require(reply.error?.code == code, "\(request.prefix(300)): \(reply.explanation)", sourceLocation: location)
+        return reply.explanation
     }
 
     /// The one value that a query gives.
@@ -226,7 +226,7 @@ struct Reply: Sendable {
     var gtid: String? { fields["gtid"] }
 
     /// The reply for people.
-    var words: String {
+    var explanation: String {
         if let error { return "\(error.code) \(error.state) \(error.message)" }
         return "\(rows.prefix(20).map { $0.map { $0 ?? "NULL" } }) \(fields)"
     }

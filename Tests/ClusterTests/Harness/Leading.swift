@@ -52,7 +52,7 @@ final class Writer: Sendable {
     func end() throws -> Int {
         isOver.store(true, ordering: .relaxed)
         group.wait()
-        if let words = failure.withLock({ $0 }) { throw NotInTime(description: words) }
+        if let explanation = failure.withLock({ $0 }) { throw NotInTime(description: explanation) }
         return acknowledged
     }
 }

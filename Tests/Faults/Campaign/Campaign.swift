@@ -73,9 +73,9 @@ final class Campaign {
             if let ms = round.toFirstWriteMs, let loss = fault.masterLoss { summary.toFirstWriteMs[loss, default: []].append(ms) }
             if let violation = round.violation { load.history.withLock { $0.broke(violation) } }
             let (counts, broken) = load.history.withLock { ($0.counts, $0.violations.count) }
-            let words = Outcome.allCases.map { "\(counts[$0] ?? 0) \($0.rawValue)" }.joined(separator: ", ")
-            story.append("struck at \(round.struckMs) ms, ended at \(round.healedMs) ms: \(round.words)")
-            say("round \(number + 1)/\(plan.faults.count): \(round.words); \(words)")
+            let explanation = Outcome.allCases.map { "\(counts[$0] ?? 0) \($0.rawValue)" }.joined(separator: ", ")
+            story.append("struck at \(round.struckMs) ms, ended at \(round.healedMs) ms: \(round.explanation)")
+            say("round \(number + 1)/\(plan.faults.count): \(round.explanation); \(explanation)")
             if broken > 0 { return round.violation == nil }
         }
         return true
@@ -103,12 +103,12 @@ final class Campaign {
                 violations += check.violations(outcomes: try cluster.outcomes(of: history.withIDs(max: Self.outcomesMax), toldBy: node), toldBy: held)
             }
         } catch {
-            throw Failure("a node can't be read at the end: \(error.words)")
+            throw Failure("a node can't be read at the end: \(error.explanation)")
         }
         violations += check.violations(contents)
         if let violation = try cluster.verify() { violations.append(violation) }
-        if let words = try wait(milliseconds: 60_000, until: { cluster.unwell }) {
-            violations.append(Violation(.wrongHealth, nil, "60 s after the load ended \(words)"))
+        if let explanation = try wait(milliseconds: 60_000, until: { cluster.unwell }) {
+            violations.append(Violation(.wrongHealth, nil, "60 s after the load ended \(explanation)"))
         }
         load.history.withLock { history in for violation in violations { history.broke(violation) } }
     }
@@ -125,7 +125,7 @@ final class Campaign {
     private func tellSummary() {
         // Many reads may tell of what one write is the matter with.
         let worstFirst = summary.violations.filter { $0.kind != .stale } + summary.violations.filter { $0.kind == .stale }
-        for violation in worstFirst.prefix(Self.violationsToldMax) { say("BROKEN \(violation.kind.rawValue): \(violation.words)") }
+        for violation in worstFirst.prefix(Self.violationsToldMax) { say("BROKEN \(violation.kind.rawValue): \(violation.explanation)") }
         let untold = summary.violations.count - Self.violationsToldMax
         if untold > 0 { say("and \(untold) more") }
         for line in summary.lines { say(line) }
@@ -134,8 +134,8 @@ final class Campaign {
     /// For a look: every write and what became of it, and all broken promises.
     private func writeHistory() {
         let history = load.history.withLock { $0 }
-        let broken = history.violations.map { "BROKEN \($0.kind.rawValue): \($0.words)" }
-        let lines = ["seed \(summary.seed); 0 ms is \(Clock.startWords)"] + story + broken + history.writes.map(\.words)
+        let broken = history.violations.map { "BROKEN \($0.kind.rawValue): \($0.explanation)" }
+        let lines = ["seed \(summary.seed); 0 ms is \(Clock.startWords)"] + story + broken + history.writes.map(\.explanation)
         try? Files.write(lines.joined(separator: "\n") + "\n", to: work + "/history.txt")
     }
 }

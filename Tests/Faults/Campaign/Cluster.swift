@@ -37,7 +37,7 @@ final class Cluster {
             clock = try WallClock(in: work)
             whyNoClock = nil
         } catch {
-            whyNoClock = error.words
+            whyNoClock = error.explanation
         }
         self.clock = clock
         do throws(Failure) {
@@ -54,7 +54,7 @@ final class Cluster {
             whyNoSmallDisk = nil
         } catch {
             smallDisk = nil
-            whyNoSmallDisk = error.words
+            whyNoSmallDisk = error.explanation
         }
     }
 
@@ -124,7 +124,7 @@ final class Cluster {
                 "CREATE TABLE campaign.large (v BIGINT PRIMARY KEY, filling LONGBLOB NOT NULL)",
             ] { try client.ok(sql) }
         } catch {
-            throw Failure("the tables could not be made: \(error.words)")
+            throw Failure("the tables could not be made: \(error.explanation)")
         }
         if let trouble = try wait(milliseconds: 30_000, until: { trouble }) { throw Failure("the cluster did not start: \(trouble)") }
     }

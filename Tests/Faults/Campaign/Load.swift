@@ -139,7 +139,7 @@ final class Load: Sendable {
             return try transact(steps, value, visit)
         } catch {
             // Written down already, unless nobody could be asked.
-            history.withLock { if $0[value]?.endedMs == nil { $0.ended(value, .refused, error.words, nowMs: Clock.nowMs) } }
+            history.withLock { if $0[value]?.endedMs == nil { $0.ended(value, .refused, error.explanation, nowMs: Clock.nowMs) } }
             return false
         }
     }
@@ -163,7 +163,7 @@ final class Load: Sendable {
                 giveUp(value, "\(error.code) \(error.message)")
                 return false
             } catch {
-                giveUp(value, error.words)
+                giveUp(value, error.explanation)
                 throw error
             }
         }
@@ -171,8 +171,8 @@ final class Load: Sendable {
     }
 
     /// Nobody was asked to commit, so nothing may stay.
-    private func giveUp(_ value: Int, _ words: String) {
-        history.withLock { $0.ended(value, .refused, "before COMMIT: \(words)", nowMs: Clock.nowMs) }
+    private func giveUp(_ value: Int, _ explanation: String) {
+        history.withLock { $0.ended(value, .refused, "before COMMIT: \(explanation)", nowMs: Clock.nowMs) }
     }
 
     /// Asks for what makes a write last, and writes down what came of it.
@@ -180,10 +180,10 @@ final class Load: Sendable {
         do throws(NoReply) {
             let reply = try visit.client.run(sql)
             let outcome = reply.error.map { Outcome(code: $0.code, message: $0.message) } ?? .acknowledged
-            history.withLock { $0.ended(value, outcome, reply.words, nowMs: Clock.nowMs) }
+            history.withLock { $0.ended(value, outcome, reply.explanation, nowMs: Clock.nowMs) }
             return outcome
         } catch {
-            history.withLock { $0.ended(value, .unknown, error.words, nowMs: Clock.nowMs) }
+            history.withLock { $0.ended(value, .unknown, error.explanation, nowMs: Clock.nowMs) }
             throw error
         }
     }

@@ -10,7 +10,7 @@ enum Main {
             var command = try CampaignCommand.parseAsRoot()
             try command.run()
         } catch let failure as Failure {
-            printError("campaign: \(failure.words)")
+            printError("campaign: \(failure.explanation)")
             exit(1)
         } catch {
             end(with: error)
@@ -19,8 +19,8 @@ enum Main {
 
     private static func end(with error: any Error) -> Never {
         let isWanted = CampaignCommand.exitCode(for: error).isSuccess
-        let words = CampaignCommand.fullMessage(for: error)
-        if isWanted { print(words) } else { printError(words) }
+        let explanation = CampaignCommand.fullMessage(for: error)
+        if isWanted { print(explanation) } else { printError(explanation) }
         exit(isWanted ? 0 : 2)
     }
 }

@@ -18,7 +18,7 @@ struct Nemesis {
         var tally: String?
         var violation: Violation?
 
-        var words: String {
+        var explanation: String {
             let write = toFirstWriteMs.map { "first write after \($0) ms" } ?? "no write after it"
             let nodes =
                 switch fault.target {
@@ -42,8 +42,8 @@ struct Nemesis {
         var found: (node: Node, master: Node)?
         let missing = try wait(milliseconds: Self.masterMsMax) { victim(of: fault, &found) }
         guard let (node, master) = found else {
-            let words = "\(fault): not to be begun within \(Self.masterMsMax) ms: \(missing ?? "")"
-            return Round(fault: fault, node: 0, violation: Violation(.notRecovered, nil, words))
+            let explanation = "\(fault): not to be begun within \(Self.masterMsMax) ms: \(missing ?? "")"
+            return Round(fault: fault, node: 0, violation: Violation(.notRecovered, nil, explanation))
         }
         var blow = try cluster.blow(fault, on: node, master: master, load: load)
         try blow.prepare()
@@ -123,7 +123,8 @@ struct Nemesis {
             // Where the node answers no more, the next round tells.
             guard let outcomes = try? cluster.outcomes(of: writes, toldBy: node) else { continue }
             for write in writes where outcomes[write.value] != "committed" {
-                return Violation(.wrongOutcome, write.value, "node \(node.number) says outcome=\(outcomes[write.value] ?? "-") of \(write.words)")
+                return Violation(
+                    .wrongOutcome, write.value, "node \(node.number) says outcome=\(outcomes[write.value] ?? "-") of \(write.explanation)")
             }
         }
         return nil

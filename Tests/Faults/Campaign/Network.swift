@@ -97,7 +97,7 @@ final class Network {
             try speedUp(from: 1)
             return nil
         } catch {
-            return error.words
+            return error.explanation
         }
     }
 

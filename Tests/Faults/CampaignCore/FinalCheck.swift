@@ -36,7 +36,7 @@ package struct FinalCheck {
     package func violations(outcomes: [Int: String], toldBy node: NodeContents) -> [Violation] {
         outcomes.sorted { $0.key < $1.key }.compactMap { value, outcome in
             guard let write = history[value], outcome != (count(write, on: node) > 0 ? "committed" : "none") else { return nil }
-            return Violation(.wrongOutcome, value, "node \(node.node) says outcome=\(outcome) of \(write.words)")
+            return Violation(.wrongOutcome, value, "node \(node.node) says outcome=\(outcome) of \(write.explanation)")
         }
     }
 
@@ -47,9 +47,9 @@ package struct FinalCheck {
     private func writesMissing(_ node: NodeContents) -> [Violation] {
         history.writes.compactMap { write in
             let count = count(write, on: node)
-            if write.outcome == .acknowledged, count == 0 { return Violation(.lost, write.value, "node \(node.node) lacks \(write.words)") }
-            if write.outcome == .refused, count > 0 { return Violation(.unasked, write.value, "node \(node.node) holds \(write.words)") }
-            return count > 1 ? Violation(.duplicate, write.value, "node \(node.node) holds \(count) times \(write.words)") : nil
+            if write.outcome == .acknowledged, count == 0 { return Violation(.lost, write.value, "node \(node.node) lacks \(write.explanation)") }
+            if write.outcome == .refused, count > 0 { return Violation(.unasked, write.value, "node \(node.node) holds \(write.explanation)") }
+            return count > 1 ? Violation(.duplicate, write.value, "node \(node.node) holds \(count) times \(write.explanation)") : nil
         }
     }
 
@@ -66,7 +66,8 @@ package struct FinalCheck {
         history.seen.filter { node.registers[$0.key] == nil }.sorted { $0.key < $1.key }.map { value, sight in
             Violation(
                 .vanished, value,
-                "node \(sight.node) showed it at \(sight.atMs) ms, and node \(node.node) lacks it: \(history[value]?.words ?? "nobody's write")")
+                "node \(sight.node) showed it at \(sight.atMs) ms, and node \(node.node) lacks it: \(history[value]?.explanation ?? "nobody's write")"
+            )
         }
     }
 
@@ -91,7 +92,7 @@ package struct FinalCheck {
             guard write.outcome == .unknown else { return nil }
             let holding = nodes.filter { count(write, on: $0) > 0 }.map { "\($0.node)" }
             guard !holding.isEmpty, holding.count < nodes.count else { return nil }
-            return Violation(.disagreement, write.value, "only node \(holding.joined(separator: " and ")) holds \(write.words)")
+            return Violation(.disagreement, write.value, "only node \(holding.joined(separator: " and ")) holds \(write.explanation)")
         }
     }
 }

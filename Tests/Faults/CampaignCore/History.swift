@@ -125,11 +125,11 @@ package struct History: Sendable {
             case .linearizable: session.known.intersection(question.values).union(question.acknowledged)
             }
         for value in promised.subtracting(found).sorted() {
-            let words = self[value]?.words ?? "\(value)"
+            let explanation = self[value]?.explanation ?? "\(value)"
             violations.append(
                 Violation(
                     .stale, value,
-                    "a \(promise) read on node \(session.node), asked at \(question.askedMs) ms, answered at \(nowMs) ms, missed \(words)"))
+                    "a \(promise) read on node \(session.node), asked at \(question.askedMs) ms, answered at \(nowMs) ms, missed \(explanation)"))
         }
         // What is older is not asked for any more.
         session.known = session.known.union(found).filter { $0 >= recentInserts.first ?? 0 }

@@ -32,11 +32,11 @@ package struct Violation: Equatable, Sendable {
     package let kind: Kind
     /// The write that it is about, if it is about one.
     package let value: Int?
-    package let words: String
+    package let explanation: String
 
-    package init(_ kind: Kind, _ value: Int? = nil, _ words: String) {
+    package init(_ kind: Kind, _ value: Int? = nil, _ explanation: String) {
         self.kind = kind
         self.value = value
-        self.words = words
+        self.explanation = explanation
     }
 }

@@ -23,7 +23,7 @@ package struct Write: Equatable, Sendable {
 
     package var isTransfer: Bool { what != .insert }
 
-    package var words: String {
+    package var explanation: String {
         let end = endedMs.map { "ended at \($0) ms" } ?? "not ended"
         return "\(isTransfer ? "transfer" : "insert") \(value), \(outcome.rawValue), asked of node \(node), begun at \(beganMs) ms, \(end): \(reply)"
     }

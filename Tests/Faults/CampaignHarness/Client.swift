@@ -6,12 +6,12 @@ package import TextProtocol
 
 /// Why a request has no reply.
 package struct NoReply: Error {
-    package let words: String
+    package let explanation: String
 
-    package init(words: String) { self.words = words }
+    package init(explanation: String) { self.explanation = explanation }
 
     static func ofCall(_ call: String) -> NoReply {
-        NoReply(words: "\(call): \(errno == EAGAIN ? "no answer in time" : String(cString: strerror(errno)))")
+        NoReply(explanation: "\(call): \(errno == EAGAIN ? "no answer in time" : String(cString: strerror(errno)))")
     }
 }
 
@@ -24,7 +24,7 @@ package struct Reply {
     init(rows: [[String?]] = [], error: (code: String, message: String)? = nil) { (self.rows, self.error) = (rows, error) }
 
     /// The reply for people.
-    package var words: String { error.map { "\($0.code) \($0.message)" } ?? fields["gtid"].map { "OK gtid=\($0)" } ?? "OK" }
+    package var explanation: String { error.map { "\($0.code) \($0.message)" } ?? fields["gtid"].map { "OK gtid=\($0)" } ?? "OK" }
 
     /// Whether the reply is whole.
     fileprivate mutating func take(_ event: ReplyEvent) -> Bool {
@@ -53,7 +53,7 @@ extension Requester {
     /// A request that must succeed.
     @discardableResult package func ok(_ request: String) throws(NoReply) -> Reply {
         let reply = try run(request)
-        if let error = reply.error { throw NoReply(words: "\(request.prefix(60)): \(error.code) \(error.message)") }
+        if let error = reply.error { throw NoReply(explanation: "\(request.prefix(60)): \(error.code) \(error.message)") }
         return reply
     }
 }
@@ -84,7 +84,7 @@ package final class Client: Requester {
     }
 
     private static func secure<Value>(_ step: () throws -> Value) throws(NoReply) -> Value {
-        do { return try step() } catch { throw NoReply(words: "TLS: \(error)") }
+        do { return try step() } catch { throw NoReply(explanation: "TLS: \(error)") }
     }
 
     deinit { close(descriptor) }
@@ -139,7 +139,7 @@ package final class Client: Requester {
             do throws(ReplyReadError) {
                 if let event = try reader.next() { return event }
             } catch {
-                throw NoReply(words: "no reply of the protocol: \(error)")
+                throw NoReply(explanation: "no reply of the protocol: \(error)")
             }
             try receive()
         }
@@ -148,7 +148,7 @@ package final class Client: Requester {
     private func receive() throws(NoReply) {
         let count = recv(descriptor, &chunk, chunk.count, 0)
         if count < 0, errno == EINTR { return }
-        guard count != 0 else { throw NoReply(words: "the connection was closed") }
+        guard count != 0 else { throw NoReply(explanation: "the connection was closed") }
         guard count > 0 else { throw .ofCall("recv") }
         let opened = try Self.secure { try transport.open(chunk[..<count]) }
         try write(opened.answer)

@@ -13,14 +13,14 @@ package final class DriverClient: Requester {
 
     /// - Parameter socket: the node's `mysql.socket`.
     package init(socket: String) throws(NoReply) {
-        guard let mysql = mysql_init(nil) else { throw NoReply(words: "no memory for a driver") }
+        guard let mysql = mysql_init(nil) else { throw NoReply(explanation: "no memory for a driver") }
         self.mysql = mysql
         for option in [MYSQL_OPT_READ_TIMEOUT, MYSQL_OPT_WRITE_TIMEOUT] { _ = ddb_option_uint(mysql, option, Self.replySecondsMax) }
         _ = ddb_option_flag(mysql, MYSQL_OPT_SSL_ENFORCE, 1)
         // OpenSSL writes to the socket itself, whose node may have been killed.
         signal(SIGPIPE, SIG_IGN)
         guard mysql_real_connect(mysql, nil, "campaign", nil, nil, 0, socket, 0) != nil else {
-            throw NoReply(words: "connect: \(String(cString: mysql_error(mysql)))")
+            throw NoReply(explanation: "connect: \(String(cString: mysql_error(mysql)))")
         }
     }
 
@@ -81,7 +81,7 @@ package final class DriverClient: Requester {
     /// Nil: the server refused it.
     private func prepare(_ sql: String) throws(NoReply) -> UnsafeMutablePointer<MYSQL_STMT>? {
         if let known = prepared[sql] { return known }
-        guard let statement = mysql_stmt_init(mysql) else { throw NoReply(words: "no memory for a statement") }
+        guard let statement = mysql_stmt_init(mysql) else { throw NoReply(explanation: "no memory for a statement") }
         guard mysql_stmt_prepare(statement, sql, UInt(sql.utf8.count)) == 0 else {
             mysql_stmt_close(statement)
             return nil
@@ -92,7 +92,7 @@ package final class DriverClient: Requester {
 
     private func failed(_ number: UInt32, _ message: UnsafePointer<CChar>) throws(NoReply) -> Reply {
         let message = String(cString: message)
-        guard number < Self.firstOwnError else { throw NoReply(words: message) }
+        guard number < Self.firstOwnError else { throw NoReply(explanation: message) }
         return Reply(error: ("\(number)", message))
     }
 }

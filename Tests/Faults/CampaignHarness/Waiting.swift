@@ -3,9 +3,9 @@ import Synchronization
 
 /// What ends a campaign before its checks could be made, in words.
 package struct Failure: Error {
-    package let words: String
+    package let explanation: String
 
-    package init(_ words: String) { self.words = words }
+    package init(_ explanation: String) { self.explanation = explanation }
 
     /// `call` failed just now.
     package static func ofCall(_ call: String) -> Failure { Failure("\(call): \(String(cString: strerror(errno)))") }

@@ -20,8 +20,8 @@ package struct WorkFolder {
     }
 
     /// - Parameter isWanted: it stays, also where it was not asked for.
-    package func end(isWanted: Bool, _ words: String) {
-        if isKept || isWanted { return say("\(words) \(path)") }
+    package func end(isWanted: Bool, _ explanation: String) {
+        if isKept || isWanted { return say("\(explanation) \(path)") }
         _ = try? Processes.run(["rm", "-rf", path], log: "/dev/null", within: 60_000)
     }
 }

@@ -68,18 +68,18 @@ private func sql(_ input: UnsafeRawBufferPointer) {
 }
 
 private func http(_ input: UnsafeRawBufferPointer) {
-    func read(_ feed: ((UnsafeRawBufferPointer) -> Void) -> Void) -> ([HTTPRequest], HTTPProblem?) {
-        var (reader, found, problem) = (HTTPReader(), [HTTPRequest](), HTTPProblem?.none)
+    func read(_ feed: ((UnsafeRawBufferPointer) -> Void) -> Void) -> ([HTTPRequest], HTTPParseError?) {
+        var (reader, found, problem) = (HTTPReader(), [HTTPRequest](), HTTPParseError?.none)
         feed { piece in
             reader.append(piece)
-            do throws(HTTPProblem) { while problem == nil, let next = try reader.next() { found.append(next) } } catch { problem = error }
+            do throws(HTTPParseError) { while problem == nil, let next = try reader.next() { found.append(next) } } catch { problem = error }
         }
         return (found, problem)
     }
     let pieces = read { body in inPieces(input, body) }
     precondition(pieces == read { $0(whole(input)) }, "requests depend on how their bytes are cut")
     for request in pieces.0 {
-        _ = (request.credentials, request.isOfOtherSite, request.namesAddress, request.query["lag"].map { LagLimit($0) })
+        _ = (request.credentials, request.isCrossOrigin, request.hasAddressAsHost, request.query["lag"].map { LagLimit($0) })
         if !request.body.isEmpty { _ = FlatJSON.members(of: request.body) }
     }
 }
@@ -165,7 +165,7 @@ private func tls(_ input: UnsafeRawBufferPointer) {
     inPieces(input) { if isGood { isGood = (try? transport.open($0, into: tlsRoom, answering: &wire)) != nil } }
 }
 
-private let tlsOfServer = try? TLSContext.forComers(
+private let tlsOfServer = try? TLSContext.forIncoming(
     ClientTLS(identity: TLSIdentity.make("fuzz", .server(["localhost"]))), [ClusterKey(secret: Array("0123456789abcdef".utf8))])
 nonisolated(unsafe) private let tlsRoom = UnsafeMutableRawBufferPointer.allocate(byteCount: 1 << 20, alignment: 16)
 
@@ -176,7 +176,7 @@ private func config(_ input: UnsafeRawBufferPointer) {
 }
 
 private func state(_ input: UnsafeRawBufferPointer) {
-    let text = (try? CheckedText.text(of: Array(input))) ?? String(decoding: input, as: UTF8.self)
+    let text = (try? ChecksummedText.text(of: Array(input))) ?? String(decoding: input, as: UTF8.self)
     _ = try? NodeDirectory.State(text)
     _ = Membership.parse(text)
 }

@@ -8,7 +8,7 @@ import Simulation
             let command = try SimulateCommand(Array(CommandLine.arguments.dropFirst()))
             exit(command.run() ? 0 : 1)
         } catch {
-            print(error.words, SimulateCommand.usage, separator: "\n")
+            print(error.explanation, SimulateCommand.usage, separator: "\n")
             exit(2)
         }
     }

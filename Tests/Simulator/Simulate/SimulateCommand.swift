@@ -4,7 +4,7 @@ import Simulation
 /// The command line, and the runs that it asks for.
 struct SimulateCommand {
     struct BadArgument: Error {
-        let words: String
+        let explanation: String
     }
 
     static let usage = """
@@ -38,18 +38,18 @@ struct SimulateCommand {
             case "--stride": stride = try Self.number(&rest, option)
             case "--steps": steps = Int(clamping: try Self.number(&rest, option))
             case "--break":
-                guard let rule = rest.popFirst().flatMap(BrokenRule.init(rawValue:)) else { throw BadArgument(words: "--break: which rule?") }
+                guard let rule = rest.popFirst().flatMap(BrokenRule.init(rawValue:)) else { throw BadArgument(explanation: "--break: which rule?") }
                 broken = rule
             case "--keep-going": keepsGoing = true
             case "--progress": showsProgress = true
             case "--verbose": isVerbose = true
-            default: throw BadArgument(words: "\(option): no such option")
+            default: throw BadArgument(explanation: "\(option): no such option")
             }
         }
     }
 
     private static func number(_ rest: inout ArraySlice<String>, _ option: String) throws(BadArgument) -> UInt64 {
-        guard let number = rest.popFirst().flatMap({ UInt64($0) }) else { throw BadArgument(words: "\(option): a number is missing") }
+        guard let number = rest.popFirst().flatMap({ UInt64($0) }) else { throw BadArgument(explanation: "\(option): a number is missing") }
         return number
     }
 

@@ -13,7 +13,7 @@ struct Checker {
     private(set) var acknowledged = 0
     private(set) var violation: String?
 
-    mutating func report(_ words: String) { violation = violation ?? words }
+    mutating func report(_ explanation: String) { violation = violation ?? explanation }
 
     /// A node was elected, or leads its epoch again.
     mutating func leads(_ node: String, _ epoch: Epoch, log: EntryLog) {
@@ -96,7 +96,7 @@ extension SimulatedCluster {
     func check(_ list: MemberList, of node: SimulatedNode) {
         if let fault = list.fault(for: node.folder.identity) { checker.report("the list of \(node.name) can't be: \(fault)") }
         if node.leading != nil, list.configuration.member(node.id)?.uuid != node.folder.uuid {
-            checker.report("\(node.name) leads and is not in its own list: \(list.configuration.words)")
+            checker.report("\(node.name) leads and is not in its own list: \(list.configuration.explanation)")
         }
     }
 }

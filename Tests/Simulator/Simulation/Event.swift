@@ -73,11 +73,11 @@ enum StreamMessage {
     case removed
     case resume(after: Position?)
     case entries([Entry])
-    case committed(Commitment)
+    case committed(CommitLimit)
     case heartbeat(Heartbeat)
     case members(MemberList)
     // From the follower.
-    case join(Applicant)
+    case join(JoinRequest)
     case history(LogHistory)
     case ack(Ack)
 }
@@ -86,7 +86,7 @@ struct Heartbeat {
     let number: UInt64
     /// The end of the leader's log that followers are to have.
     let position: Position
-    let commitment: Commitment
+    let commitment: CommitLimit
 }
 
 /// How far a follower is.

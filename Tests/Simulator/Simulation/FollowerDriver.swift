@@ -13,7 +13,7 @@ struct Following {
     var isMatched = false
     /// The last heartbeat over the link that stands.
     var heartbeat: Heartbeat?
-    var tail = LostTail()
+    var tail = LostTailRecovery()
     /// Goes on from one link to the next.
     var limit = ApplyLimit()
     var retryUs = Self.retryFirstUs
@@ -32,7 +32,7 @@ extension SimulatedNode {
         following.dials += 1
         guard let link = cluster.dial(from: place, to: master) else { return retryLater() }
         following.link = link
-        let applicant = Applicant(uuid: folder.uuid, wanted: folder.id, address: address.description, isWitness: folder.isWitness)
+        let applicant = JoinRequest(uuid: folder.uuid, wanted: folder.id, address: address.description, isWitness: folder.isWitness)
         cluster.send(.join(applicant), on: link, toLeader: true)
     }
 
@@ -172,7 +172,7 @@ extension SimulatedNode {
         applyMore()
     }
 
-    private func committed(_ commitment: Commitment) {
+    private func committed(_ commitment: CommitLimit) {
         guard following.isMatched else { return }
         _ = following.limit.committed(commitment, applied: log.position(applied))
         applyMore()

@@ -32,7 +32,7 @@ extension SimulatedNode {
         self.leading?.inSync?.witnessLeft()
         guard self.leading?.inSync?.mayEnd(installedBy: leading.changes?.installedBy ?? []) ?? false else { return }
         self.leading?.inSync = nil
-        self.leading?.changes?.olderListsElectNobody()
+        self.leading?.changes?.oldListsCannotElect()
         if folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return } }
         configureGate()
     }

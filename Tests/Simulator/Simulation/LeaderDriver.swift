@@ -49,12 +49,12 @@ extension SimulatedNode {
         cluster.put(.crash(node: place, life: life), inUs: cluster.random.number(in: cluster.weather.leaderLivesUs))
     }
 
-    func stopLeading(_ epoch: Epoch, _ why: StepDown) {
+    func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {
         tell("leads epoch \(epoch) no more: \(why)")
         guard let leading, leading.epoch == epoch else { return }
         self.leading = nil
         for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.breakLink(peer.link, noticeUs: 20_000) }
-        if leading.takeover?.isUntouched ?? false { dial() } else { restartAsSlave() }
+        if leading.takeover?.isStillSlave ?? false { dial() } else { restartAsSlave() }
     }
 
     func tenderMoment() {
@@ -153,7 +153,7 @@ extension SimulatedNode {
         if moved { watermarkMoved() }
     }
 
-    var commitment: Commitment {
+    var commitment: CommitLimit {
         guard let quorum = leading?.quorum else { return .upTo(.start) }
         let waits = quorum.copies > 1 || configuration.witness != nil || leading?.inSync != nil
         // What was sent ahead of this node's disk, when nodes elected, is there first.

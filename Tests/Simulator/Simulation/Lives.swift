@@ -21,8 +21,8 @@ extension SimulatedNode {
 
     private var mayLeadUnelected: Bool {
         guard !folder.isWitness else { return false }
-        let start = FirstLead(
-            isFounder: isFounder, wrote: folder.wrote, hardState: folder.hardState, mayLackWhatItSent: folder.mayLackWhatItSent,
+        let start = UnelectedLeadership(
+            isBootstrapNode: isBootstrapNode, wrote: folder.wrote, hardState: folder.hardState, mayLackWhatItSent: folder.mayLackWhatItSent,
             othersMayElect: folder.othersMayElect, isUnsettled: false)
         return start.isAllowed(id, configuration, cluster.rules)
     }
@@ -58,7 +58,7 @@ extension SimulatedNode {
         stepsToCome = []
         leading = nil
         if cluster.chance(cluster.weather.tailLostPercent) { loseTail() }
-        tell("crashed, left with \(words)")
+        tell("crashed, left with \(explanation)")
         cluster.put(.restarted(node: place, life: life), inUs: cluster.random.number(in: cluster.weather.downUs))
         restartsAsNew = true
     }

@@ -72,7 +72,7 @@ extension SimulatedNode {
         end()
         (folder, log, applied, flushed) = (Folder(uuid: "u\(place).\(number)", isWitness: cluster.chance(15)), EntryLog(), 0, 0)
         (hardStateToCome, stepsToCome, leading, unsyncedSince) = (nil, [], nil, nil)
-        (isFounder, wasRefused) = (false, false)
+        (isBootstrapNode, wasRefused) = (false, false)
         join(at: master)
     }
 
@@ -80,6 +80,6 @@ extension SimulatedNode {
         guard leading == nil, !isAsking else { return }
         tell("is to be master")
         promotedUntilMs = nowMs + 2 * SimulatedCluster.electionTimeoutMs
-        if let standing, standing.mayStand(id) { perform(election.stand(nowMs: nowMs, standing: standing)) }
+        if let standing, standing.mayCampaign(id) { perform(election.stand(nowMs: nowMs, standing: standing)) }
     }
 }

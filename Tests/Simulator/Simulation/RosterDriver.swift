@@ -37,7 +37,7 @@ extension SimulatedNode {
         for case .install(let list) in actions {
             guard store(list) else { return false }
             cluster.outcome.configurations += 1
-            tell("has the list \(list.configuration.words)")
+            tell("has the list \(list.configuration.explanation)")
         }
         if !next.othersMayElect, folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return false } }
         leading?.changes = next
@@ -73,7 +73,7 @@ extension SimulatedNode {
 
     // MARK: Letting in
 
-    func join(_ applicant: Applicant, on link: Int) {
+    func join(_ applicant: JoinRequest, on link: Int) {
         let other = cluster.links[link].follower
         guard let leading, leading.isLogOpen else { return refuse(link) }
         guard leading.changes != nil else {
@@ -81,7 +81,7 @@ extension SimulatedNode {
         }
         do throws(MembershipRefusal) {
             let member = try change { changes, facts throws(MembershipRefusal) in try changes.admit(applicant, facts) }
-            guard let member, self.leading?.changes?.mayTellID(to: applicant) ?? false else { return refuse(link) }
+            guard let member, self.leading?.changes?.maySendID(to: applicant) ?? false else { return refuse(link) }
             welcome(member, on: link)
         } catch .removed {
             tell("lets \(cluster.nodes[other].name) not in: it was removed")
@@ -107,7 +107,7 @@ extension SimulatedNode {
     }
 
     /// The fault that `MemberChanges` can't have: the next id after the highest of an empty list.
-    private func letInUnfounded(_ applicant: Applicant, on link: Int) {
+    private func letInUnfounded(_ applicant: JoinRequest, on link: Int) {
         let members = configuration.members
         let id = members.first { $0.uuid == applicant.uuid }?.id ?? NodeID(rawValue: (members.map(\.id.rawValue).max() ?? 0) + 1)
         guard let id, let address = NodeAddress(applicant.address) else { return }
@@ -168,5 +168,5 @@ extension SimulatedNode {
 }
 
 extension Configuration {
-    var words: String { "\(stamp) " + members.map { "\($0.id)=\($0.uuid)\($0.kind == .voter ? "" : " \($0.kind)")" }.joined(separator: ", ") }
+    var explanation: String { "\(stamp) " + members.map { "\($0.id)=\($0.uuid)\($0.kind == .voter ? "" : " \($0.kind)")" }.joined(separator: ", ") }
 }

@@ -48,8 +48,8 @@ package final class SimulatedCluster {
         put(.operatorLooks, inUs: 500_000)
     }
 
-    private func add(_ folder: Folder, isFounder: Bool = false) {
-        nodes.append(SimulatedNode(self, nodes.count, folder, isFounder: isFounder, seed: random.next()))
+    private func add(_ folder: Folder, isBootstrapNode: Bool = false) {
+        nodes.append(SimulatedNode(self, nodes.count, folder, isBootstrapNode: isBootstrapNode, seed: random.next()))
     }
 
     /// A cluster that was founded long ago, all of whose nodes start at once; two more may come.
@@ -72,7 +72,7 @@ package final class SimulatedCluster {
 
     /// One node begins a cluster, and the others come to it while it does, or soon after.
     private func found(_ voters: Int, _ witness: Int?) {
-        add(Folder(uuid: "u0", isWitness: false, id: NodeID(rawValue: 1)), isFounder: true)
+        add(Folder(uuid: "u0", isWitness: false, id: NodeID(rawValue: 1)), isBootstrapNode: true)
         for place in 1..<voters + 2 { add(Folder(uuid: "u\(place)", isWitness: place == witness)) }
         nodes[0].isWanted = true
         nodes[0].start()
@@ -109,10 +109,10 @@ package final class SimulatedCluster {
     func chance(_ percent: Int) -> Bool { random.number(in: 0..<100) < percent }
     func breaks(_ rule: BrokenRule) -> Bool { options.broken == rule }
 
-    func tell(_ words: @autoclosure () -> String) {
+    func tell(_ explanation: @autoclosure () -> String) {
         guard let story else { return }
         let micros = String(nowUs % 1000 + 1000).dropFirst()
-        story("\(nowUs / 1000).\(micros) \(words())")
+        story("\(nowUs / 1000).\(micros) \(explanation())")
     }
 
     /// Faults for as long as the options say, then calm, until the cluster is at rest or its time is up.
@@ -132,7 +132,7 @@ package final class SimulatedCluster {
         let deadlineUs = nowUs + 60 * Self.electionTimeoutMs * 1000
         while checker.violation == nil, nowUs < deadlineUs, !isAtRest, step() {}
         guard checker.violation == nil, !isAtRest else { return }
-        let states = nodes.map { "\($0.name): \($0.words)" }.joined(separator: "; ")
+        let states = nodes.map { "\($0.name): \($0.explanation)" }.joined(separator: "; ")
         checker.report("no leader that takes writes within \(60 * Self.electionTimeoutMs) ms after the last fault; \(states)")
     }
 

@@ -7,7 +7,7 @@ final class SimulatedNode {
     let place: Int
     let address: NodeAddress
     /// Its configuration made it master.
-    var isFounder: Bool
+    var isBootstrapNode: Bool
     /// Its disk is slow.
     let isLame: Bool
     /// Where its configuration says that the master is.
@@ -63,11 +63,11 @@ final class SimulatedNode {
         case keep(InSyncRecord, Sender)
     }
 
-    init(_ cluster: SimulatedCluster, _ place: Int, _ folder: Folder, isFounder: Bool, seed: UInt64) {
+    init(_ cluster: SimulatedCluster, _ place: Int, _ folder: Folder, isBootstrapNode: Bool, seed: UInt64) {
         self.cluster = cluster
         self.place = place
         self.folder = folder
-        self.isFounder = isFounder
+        self.isBootstrapNode = isBootstrapNode
         address = SimulatedCluster.address(place)
         isLame = Int((seed >> 16) % 100) < cluster.weather.lamePercent
         clock = Clock(baseUs: Int(seed % 1_000_000_000), permille: 800 + Int(seed >> 32) % 401)
@@ -81,12 +81,12 @@ final class SimulatedNode {
     var nowMs: Int { clock.nowMs(cluster.nowUs) }
 
     var name: String { "\(id)/\(folder.uuid)" }
-    var words: String {
+    var explanation: String {
         "\(isUp ? "up" : "down") \(election.isLeader ? "leads" : "follows \(election.leader?.description ?? "nobody")") in \(election.epoch),"
-            + " log \(log.end) durable \(log.durable) applied \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(configuration.words)"
+            + " log \(log.end) durable \(log.durable) applied \(applied)\(isShort ? " short of \(folder.acknowledged)" : ""), \(configuration.explanation)"
     }
 
-    func tell(_ words: @autoclosure () -> String) { cluster.tell("node \(name): \(words())") }
+    func tell(_ explanation: @autoclosure () -> String) { cluster.tell("node \(name): \(explanation())") }
     func put(_ event: OwnEvent, inUs: Int) { cluster.put(.own(event, node: place, life: life), inUs: inUs) }
 
     // MARK: Who it is in an election
@@ -94,18 +94,18 @@ final class SimulatedNode {
     var elects: Bool { cluster.rules.elects(configuration) }
 
     /// Nil while its part is not known.
-    var standing: Standing? { standing(isAsked: nowMs < promotedUntilMs) }
+    var standing: VoterState? { standing(isAsked: nowMs < promotedUntilMs) }
 
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
-    func standing(isAsked: Bool) -> Standing? {
+    func standing(isAsked: Bool) -> VoterState? {
         if isAsking { return nil }
         if let leading {
             let position = leading.takeover.map { Position($0.marker) } ?? log.position(applied)
             let end = max(log.position(log.durable), position)
-            return Standing(logEnd: LogEnd(end), configuration: configuration, isElectable: false)
+            return VoterState(logEnd: LogEnd(end), configuration: configuration, isElectable: false)
         }
-        if folder.isWitness { return Standing(logEnd: .start, configuration: configuration, isElectable: false, trusted: trusted) }
-        return Standing(
+        if folder.isWitness { return VoterState(logEnd: .start, configuration: configuration, isElectable: false, trusted: trusted) }
+        return VoterState(
             logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), configuration: configuration,
             isElectable: Candidacy(isWanted: elects || isAsked).isElectable)
     }

@@ -7,7 +7,7 @@ package import NodeLogging
 ///
 ///     a slave's database starts     opens each one without a word in the log: the server writes there that it is empty, under a number of its own
 ///     a master's begins to serve    writes what is in each one to the log again, so that all nodes have that
-///     a slave's database is back    likewise: until then its appliers pass over the rows that it lacks (`MissingRows`)
+///     a slave's database is back    likewise: until then its appliers pass over the rows that it lacks (`MemoryTableErrorSkipper`)
 @LoopActor package final class MemoryTables {
     private static let againMs = 5000
     /// Several nodes may come back at once.
@@ -38,7 +38,7 @@ package import NodeLogging
     /// It is a connection of its own, because a client may have locked a table.
     package let connection: ControlConnection
     private var timer: TimerID?
-    private var isAtWork = false
+    private var isRunning = false
 
     package init(_ loop: EventLoop, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool) {
         (self.loop, self.log, connection) = (loop, log, ControlConnection(loop))
@@ -55,8 +55,8 @@ package import NodeLogging
 
     private func begin() {
         guard isServingMaster() else { return }
-        guard !isAtWork else { return spread(after: Self.againMs) }
-        isAtWork = true
+        guard !isRunning else { return spread(after: Self.againMs) }
+        isRunning = true
         // After a restart of this database each one is truncated everywhere by that, also those that are not written again.
         connection.query(Self.openEach) { [weak self] _ in
             self?.connection.query(Self.writable) { [weak self] result in
@@ -86,7 +86,7 @@ package import NodeLogging
     }
 
     private func end(_ problem: String?) {
-        isAtWork = false
+        isRunning = false
         guard let problem, isServingMaster() else { return }
         log.warning("the rows of a MEMORY table can't be written to the log for the other nodes; trying again", ["why": problem])
         spread(after: Self.againMs)

@@ -14,7 +14,7 @@ package enum DatabaseOptionCheck {
             self = .accepted
             return
         }
-        do throws(ServerProblem) {
+        do throws(MariaDBServerError) {
             let errors = try OptionCheck.errors(in: settings.options.map { ServerSetting(name: $0.name, value: $0.value) }, program: settings.program)
             self = errors.isEmpty ? .accepted : .rejected(errors)
         } catch {

@@ -12,7 +12,7 @@ package import MariaDBConnector
     private let loop: EventLoop
     private let connection: ControlConnection
     private let paths: [String]
-    private var fitness: DatabaseFitness
+    private var fitness: DatabaseHealthCheck
     private var timer: TimerID?
     private var isUp = false
     private var isAnswered = true
@@ -29,7 +29,7 @@ package import MariaDBConnector
         self.loop = loop
         self.paths = paths
         connection = ControlConnection(loop)
-        fitness = DatabaseFitness(silentAfterMs: silentAfterMs)
+        fitness = DatabaseHealthCheck(silentAfterMs: silentAfterMs)
     }
 
     package var silentAfterMs: Int? {
@@ -38,7 +38,7 @@ package import MariaDBConnector
     }
 
     /// What is wrong with a database that is up; nil: nothing.
-    package var trouble: DatabaseFitness.Trouble? { isUp ? fitness.trouble : nil }
+    package var trouble: DatabaseHealthCheck.Trouble? { isUp ? fitness.trouble : nil }
 
     /// For so long the last question has had no answer.
     package var silentMs: Int { isAnswered ? 0 : EventLoop.nowMs() - askedMs }
@@ -47,13 +47,13 @@ package import MariaDBConnector
     package func use(_ target: DatabaseTarget?) {
         isUp = target != nil
         isAnswered = true
-        fitness = DatabaseFitness(silentAfterMs: fitness.silentAfterMs)
+        fitness = DatabaseHealthCheck(silentAfterMs: fitness.silentAfterMs)
         connection.use(target)
         loop.cancel(timer)
         if isUp { tickLater() }
     }
 
-    private func tickLater() { timer = loop.after(milliseconds: DatabaseFitness.tickMs) { [weak self] in self?.tick() } }
+    private func tickLater() { timer = loop.after(milliseconds: DatabaseHealthCheck.tickMs) { [weak self] in self?.tick() } }
 
     private func tick() {
         fitness.ticked(isAnswered: isAnswered, freeBytes: space?.freeBytes)
@@ -89,8 +89,8 @@ package import MariaDBConnector
     }
 }
 
-extension DatabaseFitness.Trouble {
-    package var words: String {
+extension DatabaseHealthCheck.Trouble {
+    package var explanation: String {
         switch self {
         case .silent(let ms): "the database has not answered for \(ms / 1000) s, though its process is there"
         case .full(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); make room on it"

@@ -7,7 +7,8 @@ package struct ServerSupport {
     private static let others = ["version", "lower_case_table_names", "sql_mode", "binlog_storage_engine", "innodb_log_archive"]
 
     /// Rows of name and value. The server omits the variables that it does not have.
-    package static let query: String = "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\((fileLayout + others).map { "'\($0)'" }.joined(separator: ",")))"
+    package static let query: String =
+        "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\((fileLayout + others).map { "'\($0)'" }.joined(separator: ",")))"
 
     private let variables: [String: String]
 

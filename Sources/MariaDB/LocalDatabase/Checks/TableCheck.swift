@@ -61,7 +61,7 @@ package import NodeLogging
     }
 
     /// A client's statement failed on a damaged table.
-    package func clientMetDamage() { (isScanDue, isAfterCrash) = (true, true) }
+    package func damageReported() { (isScanDue, isAfterCrash) = (true, true) }
 
     /// Starts the work that is due.
     package func tick() {

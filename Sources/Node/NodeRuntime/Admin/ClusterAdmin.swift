@@ -79,7 +79,7 @@ import Telemetry
     private func remove(_ id: NodeID, done: @escaping Done) throws(ReplyError) {
         switch node.roles.current {
         case .master(let master): master.remove(id) { done($0.map { .removed(id, $0.address) }) }
-        case .slave, .witness: throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.masterWords)")
+        case .slave, .witness: throw ReplyError(.notMaster, "only the master removes nodes; it is at \(node.masterDescription)")
         case .none: throw .starting
         }
     }

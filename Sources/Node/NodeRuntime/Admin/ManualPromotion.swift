@@ -28,7 +28,7 @@ import SystemIO
     private(set) var isDeciding = false
     private unowned let node: Node
     private var done: AdminHandler.Done?
-    private var standings: [PeerStanding] = []
+    private var standings: [PeerStatus] = []
     private var dueMs = 0
     private var absent: AdminResult.AbsentVoters?
 
@@ -75,7 +75,7 @@ import SystemIO
 
     private func countVotes(_ reached: Set<NodeID>, _ copies: Int) {
         if elections.isLeader { return waitUntilServing() }
-        if configuration.holdAll(elections.votes, copies: copies) { return lead(reached, isSafe: true) }
+        if configuration.coverAllWrites(elections.votes, copies: copies) { return lead(reached, isSafe: true) }
         guard EventLoop.nowMs() < dueMs else {
             return isForced ? lead(reached, isSafe: false) : finish(.failure(error(for: .tooFew(reached: max(1, elections.votes.count)))))
         }

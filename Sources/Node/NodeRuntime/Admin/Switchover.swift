@@ -49,12 +49,12 @@ import SessionRuntime
         guard elapsedMs < timeoutMs else { return timedOut() }
         if let trouble = node.roles.current.master?.applyTrouble(of: target.id) { return finish(.failure(MasterRole.unfit(target.id, trouble))) }
         // The client loops learn that writes must wait before they answer this.
-        node.clients.findOpen(endingReadersAfterMs: min(Self.idleReaderMs, timeoutMs / 2)) { [self] found in
+        node.clients.findActiveConnections(endingReadersAfterMs: min(Self.idleReaderMs, timeoutMs / 2)) { [self] found in
             guard done != nil else { return }
             active = found
             if !hasHandedOver, active.isEmpty, node.roles.current.master?.hasEverything(target.id) == true {
                 hasHandedOver = true
-                node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.trouble?.words)
+                node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.trouble?.explanation)
             }
             node.context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
         }

@@ -63,7 +63,7 @@ import SessionRuntime
 
     func tick() {
         watch.tick()
-        if node.clients.common.takeTableDamage() { tableCheck.clientMetDamage() }
+        if node.clients.common.consumeTableDamage() { tableCheck.damageReported() }
         if isServing { tableCheck.tick() }
     }
 
@@ -74,7 +74,7 @@ import SessionRuntime
         case .up(let version):
             self.version = version
             watch.serverStarted()
-            node.clients.databaseBegins()
+            node.clients.databaseStarted()
             connect(to: database.administrator)
             checkServer()
         case .down(let reason):
@@ -144,7 +144,7 @@ import SessionRuntime
     }
 
     private func readSessionDefaults() {
-        node.clients.findDefaults { [self] error in if let error { retry("\(error)") } else { createOwnTables() } }
+        node.clients.loadDefaults { [self] error in if let error { retry("\(error)") } else { createOwnTables() } }
     }
 
     private func createOwnTables() {
@@ -171,11 +171,11 @@ import SessionRuntime
     }
 
     private func checkExistingData() {
-        let use: BaseCheck.Use =
+        let use: ExistingDataCheck.Use =
             role == .master
             ? .master(serverID: node.roles.serverID, epoch: node.elections.epoch)
             : .slave(journalEnd: context.replicationLog.journal?.written ?? .start)
-        BaseCheck(context: context, use: use) { [self] outcome in
+        ExistingDataCheck(context: context, use: use) { [self] outcome in
             switch outcome {
             case .ready(let position): handToRole(at: position)
             case .retry(let reason): retry(reason)

@@ -55,7 +55,7 @@ import Slave
             connectionsMin: database.server?.connectionsMax ?? 0)
         switch node.roles.current {
         case .master(let master) where node.roles.isMaster: required.holdsCommits = master.gate.requiresSemiSync
-        case .slave(let slave): (required.holdsCommits, required.passesOverRows) = (false, slave.replica.passesOverRows)
+        case .slave(let slave): (required.holdsCommits, required.skipsRowErrors) = (false, slave.replica.skipsRowErrors)
         case .master, .witness, .none: return nil
         }
         return required
@@ -83,7 +83,7 @@ import Slave
         database.inspect(required) { [self] result in
             let found: LocalDatabase.Inspection
             do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
-            if found.refusedConnections > refusedConnections ?? .max { node.clients.ranOut(of: .databaseConnections) }
+            if found.refusedConnections > refusedConnections ?? .max { node.clients.reportShortage(of: .databaseConnections) }
             refusedConnections = found.refusedConnections
             // Whatever a master's database logs is replicated, whoever wrote it.
             if required.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.looked(found.binlogState, server: required.serverID) }
@@ -130,7 +130,7 @@ import Slave
 
     private func checkFailed(_ error: DatabaseError) {
         isChecking = false
-        if error.number == Self.tooManyConnections { node.clients.ranOut(of: .databaseConnections) }
+        if error.number == Self.tooManyConnections { node.clients.reportShortage(of: .databaseConnections) }
         guard Self.loginErrors.contains(error.number) else { return }
         let new = ["it does not let the node's own account in (\(error.text)); restart the node, which makes its accounts at every start"]
         if findings != new { log.error("the database does not let the node in", ["why": "\(error)"]) }
@@ -146,7 +146,7 @@ import Slave
                 log.error("a setting of the database could not be set right", ["statement": setting.statement, "why": "\(error)"])
             }
         }
-        if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.gate.setUpAgain() }
+        if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.gate.reconfigureDatabase() }
         // Connections that were opened meanwhile have the wrong values.
         node.database.renewClientConnections()
     }
@@ -157,7 +157,7 @@ import Slave
         database.accounts.restore(of: server, replacing: replacing) { [self] result in
             if case .failure(let error) = result {
                 guard replacing else { return restoreAccounts(replacing: true) }
-                return log.error("the node's accounts could not be made again", ["why": ServerMessage.withoutValues("\(error)")])
+                return log.error("the node's accounts could not be made again", ["why": ServerMessageRedactor.withoutValues("\(error)")])
             }
             database.accounts.readFingerprint { [self] result in
                 guard case .success(let found) = result else { return }

@@ -23,7 +23,7 @@ import Telemetry
 
     private let node: Node
     private let channel: Channel
-    private var link: PeerAnswerer
+    private var link: RPCServerMachine
     private var frames = FrameReader()
     private var worker: VerifyWorker?
     private var giving: SnapshotSender?
@@ -33,7 +33,7 @@ import Telemetry
     init(_ node: Node, _ channel: Channel) throws(Digests.NoRandomness) {
         self.node = node
         self.channel = channel
-        link = PeerAnswerer(
+        link = RPCServerMachine(
             node.context.linkIdentity(over: channel), own: node.context.id, epoch: node.elections.epoch, nonce: try Digests.random(32),
             idleMsMax: Self.idleMsMax,
             nowMs: EventLoop.nowMs())
@@ -42,7 +42,9 @@ import Telemetry
     func begin(rest: [UInt8]) {
 
         guard node.context.admits(channel) else { return perform(link.refuse(.plain)) }
-        node.unproven.enter(self, of: PeerHost(of: channel.descriptor), placesMax: Doorstep.unprovenMax) { [weak self] _ in self?.channel.close() }
+        node.unauthenticated.enter(self, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedMax) {
+            [weak self] _ in self?.channel.close()
+        }
         perform(link.opening)
         rest.withUnsafeBytes { received($0) }
         tickLater()
@@ -65,29 +67,29 @@ import Telemetry
         }
     }
 
-    private func perform(_ actions: [PeerAnswerer.Action]) {
+    private func perform(_ actions: [RPCServerMachine.Action]) {
         for action in actions {
             switch action {
             case .send(let frame):
                 if case .welcome = frame {
                     hasGreeted = true
-                    node.unproven.leave(self)
+                    node.unauthenticated.leave(self)
                     if let peer = link.peer { node.elections.met(peer) }
                 }
                 channel.write { frame.encode(into: &$0) }
             case .answer(let fields): answer(fields)
-            case .giveSnapshot(let kind): giveSnapshot(kind)
+            case .sendSnapshot(let kind): sendSnapshot(kind)
             case .close(let refusal):
                 if refusal.reason == .idTaken, let peer = link.peer { node.members.foundExistingCluster(of: peer) }
                 let peer = link.peer.map { "\($0.id)@\($0.address)" } ?? "unknown at \(PeerHost(of: channel.descriptor))"
-                node.context.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.words])
+                node.context.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.explanation])
                 channel.closeWhenSent()
             }
         }
     }
 
     private func answer(_ fields: [String?]) {
-        let unknown = Frame.requestFailed(VerifyProblem.failed("this version does not know that request").fields)
+        let unknown = Frame.requestFailed(VerifyError.failed("this version does not know that request").fields)
         guard let peer = link.peer, let request = PeerRequest(fields) else { return say(unknown) }
         switch request {
         case .election(let request):
@@ -103,10 +105,10 @@ import Telemetry
     }
 
     private func answer(_ request: VerifyRequest) {
-        guard let worker = worker ?? node.verifier.lease() else { return say(.requestFailed(VerifyProblem.busy.fields)) }
+        guard let worker = worker ?? node.verifier.lease() else { return say(.requestFailed(VerifyError.busy.fields)) }
         self.worker = worker
         Task {
-            do throws(VerifyProblem) {
+            do throws(VerifyError) {
                 let frame = Frame.response(try await worker.ask(request).rows)
                 var bytes: [UInt8] = []
                 frame.encode(into: &bytes)
@@ -118,7 +120,7 @@ import Telemetry
         }
     }
 
-    private func giveSnapshot(_ kind: SnapshotKind) {
+    private func sendSnapshot(_ kind: SnapshotKind) {
         channel.highWater = node.context.settings.replication.sendBufferBytes
         let joiner = link.peer.map { "\($0.id)@\($0.address)" } ?? "-"
         let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner) { [weak self] result in

@@ -11,16 +11,18 @@ import SystemIO
 import TextFrontEnd
 
 /// Takes over the connections that other nodes open to the node's port, and owns those that carry peer requests.
-@LoopActor final class PeerService: NodeArrivals {
+@LoopActor final class PeerService: PeerConnectionHandler {
     private static let connectionsMax = 64
     private static let killTimeoutMs = 3000
 
     /// The connections whose peer has not authenticated yet.
-    let unauthenticated: Doorstep
+    let unauthenticated: PreAuthConnectionLimiter
     private unowned let node: Node
     private var servers: [ObjectIdentifier: PeerServer] = [:]
 
-    init(_ node: Node) { (self.node, unauthenticated) = (node, Doorstep(node.context.loop, milliseconds: Doorstep.proofMs)) }
+    init(_ node: Node) {
+        (self.node, unauthenticated) = (node, PreAuthConnectionLimiter(node.context.loop, milliseconds: PreAuthConnectionLimiter.authTimeoutMs))
+    }
 
     private var context: NodeContext { node.context }
 
@@ -69,7 +71,7 @@ import TextFrontEnd
         guard let target = NodeID(rawValue: kill.node), target != context.id, let member = context.membership.configuration.member(target) else {
             return node.clients.perform(kill, done: done)
         }
-        PeerLine(context, target, node.elections.address(of: member).description).askOnce(.kill(kill), milliseconds: Self.killTimeoutMs) {
+        PeerClient(context, target, node.elections.address(of: member).description).askOnce(.kill(kill), milliseconds: Self.killTimeoutMs) {
             done(SessionKill.Outcome(rows: $0))
         }
     }

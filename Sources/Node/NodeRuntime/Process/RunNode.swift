@@ -30,7 +30,7 @@ private enum ExitCode {
 package func runNode(
     _ settings: NodeSettings, reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
     interrupted: @escaping @Sendable () -> Bool = { false },
-    ready: @escaping @Sendable (NodePlace) -> Void
+    ready: @escaping @Sendable (NodeEndpoint) -> Void
 ) -> Never {
     Restart.prepare()
     let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
@@ -63,30 +63,30 @@ package func runNode(
     private let listener: Listener
     /// In the data folder, for whoever looks after the node.
     private var operators: Listener?
-    private let mysql, http: FrontListeners
+    private let mysql, http: ProtocolListeners
     private let signals = Signals()
     private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
-    private var ready: (@Sendable (NodePlace) -> Void)?
+    private var ready: (@Sendable (NodeEndpoint) -> Void)?
     private var exitCode = ExitCode.stopped
     private var isRestarting = false
 
     static func begin(
         _ settings: NodeSettings, _ log: NodeLog, _ reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
-        _ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodePlace) -> Void
+        _ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodeEndpoint) -> Void
     ) {
         do {
             let process = try RunningProcess(try SharedSecret.provide(settings, log: log), log, reload)
             current = process
             process.run(interrupted, ready)
         } catch {
-            let words = (error as? StartProblem)?.words ?? (error as? SharedSecret.Problem)?.words ?? "\(error)"
-            LogWriter.standardError.write("ddbnode: \(words)\n")
+            let explanation = (error as? StartProblem)?.explanation ?? (error as? SharedSecret.Problem)?.explanation ?? "\(error)"
+            LogWriter.standardError.write("ddbnode: \(explanation)\n")
             end((error as? StartProblem)?.code ?? ExitCode.failed)
         }
     }
 
     private struct StartProblem: Error {
-        let words: String
+        let explanation: String
         let code: Int32
     }
 
@@ -104,28 +104,29 @@ package func runNode(
         let (listener, directory, host) = try Self.claim(loop, settings, log, door)
         self.listener = listener
         let address = settings.advertise ?? NodeAddress(host: host, port: listener.port)
-        do throws(StoredProblem) {
+        do throws(MembershipFileError) {
             node = try Node(loop, threads, settings, directory, address: address.description, log: log)
         } catch {
             // Trying again does not make a wrong list a right one.
-            throw StartProblem(words: error.description, code: error.isSystem ? ExitCode.failed : ExitCode.usage)
+            throw StartProblem(explanation: error.description, code: error.isSystem ? ExitCode.failed : ExitCode.usage)
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(settings.tls) } catch {
-            throw StartProblem(words: error.description, code: ExitCode.usage)
+            throw StartProblem(explanation: error.description, code: ExitCode.usage)
         }
         do throws(SystemError) {
             try AuditLog.node.begin(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax)
             if !node.context.isWitness { try AuditLog.slow.begin(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax) }
         } catch {
-            throw StartProblem(words: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
+            throw StartProblem(
+                explanation: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
         }
         door.node = node
-        (mysql, http) = (FrontListeners(node, .mysql), FrontListeners(node, .http))
+        (mysql, http) = (ProtocolListeners(node, .mysql), ProtocolListeners(node, .http))
         do throws(SystemError) {
-            operators = try Listener(loop, folder: directory.path, name: NodePlace.socketName) { [node] descriptor in
-                node.clients.serveOperator { [peers = node.peers] in TextDoor($0, peers).operatorArrived(descriptor) }
+            operators = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) { [node] descriptor in
+                node.clients.serveOperator { [peers = node.peers] in TextAcceptor($0, peers).acceptOperator(descriptor) }
             } exhausted: { [node] _ in
-                node.clients.ranOut(of: .descriptors)
+                node.clients.reportShortage(of: .descriptors)
             }
         } catch {
             log.warning("the node can't be reached by its data folder, only by its address", ["data": directory.path, "why": "\(error)"])
@@ -133,7 +134,7 @@ package func runNode(
         let problem =
             mysql.open(node.context.isWitness ? .off : settings.mysql.listen, socket: settings.mysql.socket, besides: listener.port)
             ?? http.open(settings.http.listen, besides: listener.port)
-        if let problem { throw StartProblem(words: problem, code: ExitCode.failed) }
+        if let problem { throw StartProblem(explanation: problem, code: ExitCode.failed) }
         (node.reporter.mysqlAddress, node.reporter.httpAddress) = (settings.mysql.advertise ?? mysql.addresses.first, http.addresses.first)
         node.reporter.endpoints = mysql.endpoints
         log.notice(
@@ -149,7 +150,7 @@ package func runNode(
             do {
                 return (listener, try open(settings, port: listener.port), listen.host)
             } catch {
-                throw StartProblem(words: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
+                throw StartProblem(explanation: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
             }
         }
         for port in slavePorts {
@@ -160,11 +161,11 @@ package func runNode(
                 listener.close()
                 // Another node's folder for this port: the next port has its own.
                 if settings.data == nil, error.isUsage { continue }
-                throw StartProblem(words: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
+                throw StartProblem(explanation: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
             }
         }
         throw StartProblem(
-            words: "no port of 127.0.0.1 from \(slavePorts.lowerBound) to \(slavePorts.upperBound) is free; give one with --listen",
+            explanation: "no port of 127.0.0.1 from \(slavePorts.lowerBound) to \(slavePorts.upperBound) is free; give one with --listen",
             code: ExitCode.failed)
     }
 
@@ -174,14 +175,18 @@ package func runNode(
                 guard let node = door.node, node.clients.common.slots.beginHandoff(descriptor) else { return _ = close(descriptor) }
                 node.clients.serve { [peers = node.peers] in
                     $0.environment.common.slots.endHandoff()
-                    TextDoor($0, peers).accepted(descriptor)
+                    TextAcceptor($0, peers).accepted(descriptor)
                 }
             } exhausted: { error in
-                if let node = door.node { node.clients.ranOut(of: .descriptors) } else { log.warning("no descriptor left", ["error": "\(error)"]) }
+                if let node = door.node {
+                    node.clients.reportShortage(of: .descriptors)
+                } else {
+                    log.warning("no descriptor left", ["error": "\(error)"])
+                }
             }
         } catch {
             let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with --listen" : ""
-            throw StartProblem(words: "cannot listen on \(address): \(error.reason)\(advice)", code: ExitCode.failed)
+            throw StartProblem(explanation: "cannot listen on \(address): \(error.reason)\(advice)", code: ExitCode.failed)
         }
     }
 
@@ -191,7 +196,7 @@ package func runNode(
 
     // MARK: Running
 
-    private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodePlace) -> Void) {
+    private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodeEndpoint) -> Void) {
         signals.on(SIGTERM) { [unowned self] in stop("SIGTERM") }
         signals.on(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
         signals.on(SIGHUP) { [unowned self] in _ = try? reload(by: "SIGHUP") }

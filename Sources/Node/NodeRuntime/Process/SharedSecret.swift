@@ -9,7 +9,7 @@ import SystemIO
 enum SharedSecret {
     /// Why there is none, and what to do.
     struct Problem: Error {
-        let words: String
+        let explanation: String
     }
 
     /// The same settings, with the secret from the file that they name; made there where it is not there yet.
@@ -22,7 +22,7 @@ enum SharedSecret {
         } catch {
             let why = (error as? SystemError).map { "\(path): \($0)" } ?? "\(error)"
             throw Problem(
-                words: "there is no secret by which nodes know each other, which authentication \"accounts\" needs: \(why); "
+                explanation: "there is no secret by which nodes know each other, which authentication \"accounts\" needs: \(why); "
                     + "name a file with one as cluster.secretFile, the same on every node")
         }
         return settings

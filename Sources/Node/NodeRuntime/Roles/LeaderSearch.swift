@@ -29,7 +29,7 @@ import Slave
         let (since, others) = (sinceMs ?? EventLoop.nowMs(), node.members.others)
         sinceMs = since
         guard EventLoop.nowMs() - since >= Self.delayMs, !others.isEmpty else { return }
-        var answers: [NodeID: PeerStanding?] = [:]
+        var answers: [NodeID: PeerStatus?] = [:]
         for other in others {
             node.elections.ask(other.id, .standing) { [self] replies in
                 answers[other.id] = .some(replies?.standing)
@@ -39,7 +39,7 @@ import Slave
         }
     }
 
-    private func evaluate(_ answers: [NodeID: PeerStanding?], of others: [Member]) {
+    private func evaluate(_ answers: [NodeID: PeerStatus?], of others: [Member]) {
         let elections = node.elections
         guard sinceMs != nil, elections.leader == nil, !context.isStopping else { return }
         let leaders = answers.compactMap { $0.value }.filter { $0.leads && $0.epoch >= elections.epoch }

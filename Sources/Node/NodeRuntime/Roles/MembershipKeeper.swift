@@ -17,7 +17,7 @@ import SystemIO
     /// A message for `health`, if another cluster has this one's name.
     private(set) var problem: String?
     /// Whether the node started as master on an empty data directory.
-    private var isFounder = false
+    private var isBootstrapNode = false
     private unowned let node: Node
     private let context: NodeContext
 
@@ -28,16 +28,16 @@ import SystemIO
 
     var others: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
 
-    func start() { if context.membership.configuration.isKnown { recordListExists() } else { isFounder = context.settings.role == .master } }
+    func start() { if context.membership.configuration.isKnown { recordListExists() } else { isBootstrapNode = context.settings.role == .master } }
 
     // MARK: Lists
 
     /// Stores a list that this node has made.
     func store(_ list: MemberList) throws(SystemError) {
-        let wasAutomatic = context.electsByItself
+        let wasAutomatic = context.hasAutomaticFailover
         try context.membership.install(list)
         recordListExists()
-        guard context.electsByItself, !wasAutomatic else { return }
+        guard context.hasAutomaticFailover, !wasAutomatic else { return }
         log.notice("the nodes choose their master by themselves from now on", ["voters": "\(list.configuration.voters.count)"])
         if node.roles.isMaster { context.neverRestartDatabase() }
     }
@@ -54,9 +54,9 @@ import SystemIO
             if let list { node.elections.saw(list.configuration.stamp.epoch) }
             return
         }
-        switch context.membership.offered(text, to: context.identity, isOfMaster: isFromMaster) {
+        switch context.membership.offered(text, to: context.identity, isFromMaster: isFromMaster) {
         case .known: break
-        case .refused(let problem): log.error("another node's list of members is wrong and was not taken", ["why": problem.words])
+        case .refused(let problem): log.error("another node's list of members is wrong and was not taken", ["why": problem.explanation])
         case .newer(let list):
             do throws(SystemError) { try context.membership.install(list) } catch {
                 return log.error("the list of members could not be stored", ["error": "\(error)"])
@@ -71,7 +71,7 @@ import SystemIO
 
     /// A later start then notices if the list is missing.
     private func recordListExists() {
-        do throws(SystemError) { try directory.keepListed() } catch {
+        do throws(SystemError) { try directory.storeListed() } catch {
             log.warning("the node cannot store that it has a list of members", ["error": "\(error)"])
         }
     }
@@ -91,7 +91,7 @@ import SystemIO
         // A refusal is not authenticated, so a cluster with a secret must confirm it through its member list.
         guard !context.hasSecret || context.membership.removed.contains(where: { $0.uuid == directory.state.uuid }) else { return }
         log.record("this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
-        do throws(SystemError) { try directory.keepRemoved(true) } catch {
+        do throws(SystemError) { try directory.storeRemoved(true) } catch {
             log.warning("the node cannot store that it was removed, and asks again after a restart", ["error": "\(error)"])
         }
         node.clients.tell { $0.closeMasterConnections() }
@@ -101,7 +101,7 @@ import SystemIO
     func admittedByMaster() {
         guard directory.state.isRemoved else { return }
         log.notice("this node is a member of the cluster after all, and serves again")
-        do throws(SystemError) { try directory.keepRemoved(false) } catch {
+        do throws(SystemError) { try directory.storeRemoved(false) } catch {
             log.warning("the node cannot store that it is a member again", ["error": "\(error)"])
         }
     }
@@ -118,7 +118,7 @@ import SystemIO
             node \(peer.id) at \(peer.address) says so
             """
         // If nothing was written yet, nothing is lost by stopping.
-        guard !isFounder || node.database.wasReady && master.position > .start else {
+        guard !isBootstrapNode || node.database.wasReady && master.position > .start else {
             return node.fail(
                 """
                 \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", "master": \

@@ -29,11 +29,11 @@ import Telemetry
     /// Whether a former master's database is being stopped, so that it can restart as a slave's.
     private(set) var isHalting = false
     let search: LeaderSearch
-    let unfitMaster: UnfitMaster
+    let unfitMaster: UnhealthyMasterHandover
     private unowned let node: Node
     private let context: NodeContext
 
-    init(_ node: Node) { (self.node, context, search, unfitMaster) = (node, node.context, LeaderSearch(node), UnfitMaster(node)) }
+    init(_ node: Node) { (self.node, context, search, unfitMaster) = (node, node.context, LeaderSearch(node), UnhealthyMasterHandover(node)) }
 
     private var elections: ElectionDriver { node.elections }
     private var directory: NodeDirectory { context.directory }
@@ -46,13 +46,13 @@ import Telemetry
     var reportedRole: ReportedRole {
         if isMaster { return .master }
         if context.isWitness { return .witness }
-        return current.master != nil || context.electsByItself && elections.leader == nil ? .candidate : .slave
+        return current.master != nil || context.hasAutomaticFailover && elections.leader == nil ? .candidate : .slave
     }
 
     var masterAddress: NodeAddress? {
         if isMaster { return NodeAddress(context.address) }
         if let leader = elections.leader, leader != context.id, let member = configuration.member(leader) { return elections.address(of: member) }
-        return context.electsByItself ? nil : leaderLink?.address
+        return context.hasAutomaticFailover ? nil : leaderLink?.address
     }
 
     /// The database's `server_id`. A master's identifies its epoch in the log. A slave's occurs nowhere in the log.
@@ -69,7 +69,7 @@ import Telemetry
         guard node.database.createServer() else { return }
         elections.start()
         guard mayLeadUnelected else {
-            if directory.state.wrote, !context.electsByItself {
+            if directory.state.wrote, !context.hasAutomaticFailover {
                 context.log.warning("this node was master when it ended, but does not lead unasked; see .promote", ["why": reasonNotToLead])
             }
             return becomeSlave()
@@ -90,8 +90,8 @@ import Telemetry
     private var mayLeadUnelected: Bool {
         let state = directory.state
         guard !state.gaveWay else { return false }
-        let start = FirstLead(
-            isFounder: context.settings.role == .master, wrote: state.wrote, hardState: state.hardState,
+        let start = UnelectedLeadership(
+            isBootstrapNode: context.settings.role == .master, wrote: state.wrote, hardState: state.hardState,
             mayLackWhatItSent: directory.mayLackWhatItSent, othersMayElect: state.othersMayElect, isUnsettled: state.unsettled != nil)
         return start.isAllowed(context.id, configuration, context.electionRules)
     }
@@ -184,27 +184,28 @@ import Telemetry
     }
 }
 
-extension RoleController: ElectionHost {
-    var standing: Standing? { standing(isAsked: node.admin.promotion?.isDeciding ?? false) }
+extension RoleController: ElectionDelegate {
+    var standing: VoterState? { standing(isAsked: node.admin.promotion?.isDeciding ?? false) }
 
-    func standing(isAsked: Bool) -> Standing? {
+    func standing(isAsked: Bool) -> VoterState? {
         if directory.state.gaveWay, node.admin.promotion?.isForced != true { return nil }
         switch current {
         case .none: return nil
-        case .master(let master): return Standing(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
+        case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
         case .witness(let witness):
-            return Standing(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.trusted)
+            return VoterState(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.trusted)
         case .slave(let slave):
             let replica = slave.replica
             guard replica.isLogKnown else { return nil }
             // Until the journal is known to match the database, it may have to be reset.
             let fits = replica.isReconciled || replica.isWaitingForVerdict || replica.databaseFailure != nil
             // While failover is paused, only the master that it was paused for stands by itself.
-            let standsByItself = context.electsByItself && directory.state.pausedFor ?? context.id == context.id
-            let candidacy = Candidacy(isWanted: standsByItself || isAsked, keepsLog: fits && slave.snapshot.keepsLog, isStopping: context.isStopping)
-            return Standing(
+            let standsByItself = context.hasAutomaticFailover && directory.state.pausedFor ?? context.id == context.id
+            let candidacy = Candidacy(
+                isWanted: standsByItself || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
+            return VoterState(
                 logEnd: LogEnd(replica.logEnd), acknowledged: slave.shortLog.acknowledged, configuration: configuration,
-                isElectable: candidacy.isElectable, standsLast: slave.cannotServe)
+                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe)
         }
     }
 
@@ -237,7 +238,7 @@ extension RoleController: ElectionHost {
         if case .slave = current { node.clients.tell { $0.masterChanged() } }
     }
 
-    func stopLeading(_ epoch: Epoch, _ why: StepDown) {
+    func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {
         guard !context.isStopping else { return }
         context.log.record("no longer master", ["epoch": "\(epoch)", "why": why.reason], as: .warning)
         switch current {
@@ -256,7 +257,7 @@ extension RoleController: ElectionHost {
     }
 
     /// Kills the database, so that no commit that waits for a quorum can complete. It restarts as a slave's.
-    private func fenceDatabase(_ why: StepDown) {
+    private func fenceDatabase(_ why: StepDownReason) {
         current = .none
         changes += 1
         context.replicationLog.leaveJournal()
@@ -265,14 +266,14 @@ extension RoleController: ElectionHost {
         node.clients.tell { $0.masterChanged() }
         isHalting = true
         // The sessions must know the reason before their connections break, and this turn may still have to sync the new epoch.
-        node.clients.tellNow()
+        node.clients.publishNow()
         context.database.server?.halt(killing: true)
     }
 }
 
-extension RoleController: VerifyHost, SnapshotDonor {
+extension RoleController: VerifyDelegate, SnapshotDonor {
     func nodes() -> [NodeStatus] { current.active?.nodes() ?? [] }
-    var positionHold: (any PositionHold)? { current.slave?.replica.applyHold }
+    var applyPause: (any ApplyPause)? { current.slave?.replica.applyHold }
     var copied: (any CopiedReplica)? { current.slave?.replica }
 
     var snapshotRefusal: String? {
@@ -284,7 +285,7 @@ extension RoleController: VerifyHost, SnapshotDonor {
     }
 }
 
-extension StepDown {
+extension StepDownReason {
     fileprivate var reason: String {
         switch self {
         case .newerEpoch(let epoch): "epoch \(epoch) has begun"

@@ -25,8 +25,8 @@ import SystemIO
         context.replicationLog.openJournal { result in
             do {
                 let journal = try result.get()
-                journal.tellFindings(context.log)
-                do throws(SystemError) { try directory.keepMarksJournal() } catch { return fail("the node's state can't be stored: \(error)") }
+                journal.logFindings(context.log)
+                do throws(SystemError) { try directory.storeMarksJournal() } catch { return fail("the node's state can't be stored: \(error)") }
                 // A lost journal is rebuilt first, because it decides the fate of the database's last writes.
                 let isLost = directory.state.unsettled != nil && journal.isEmptyAndNew
                 guard directory.state.wrote || isLost else { return done(try Replica(context, journal, snapshots), nil) }

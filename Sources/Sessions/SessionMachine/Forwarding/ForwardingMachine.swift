@@ -183,7 +183,7 @@ package struct ForwardingMachine {
     private mutating func rejected(_ step: ForwardingStep, _ error: ReplyError) -> [Action] {
         switch error.code == .node(.notMaster) ? .greeting : step {
         case .greeting, .options, .autocommitOff, .consistency, .transactionID, .statement, .closeCursor:
-            return abandon(reason: "the master answered \(error.words)")
+            return abandon(reason: "the master answered \(error.explanation)")
         case .login:
             closeLink()
             let denied = ReplyError(.auth, "the master does not let this account in (\(error.text)); this was not run")
@@ -205,7 +205,7 @@ package struct ForwardingMachine {
     /// The connection broke, could not be opened, or was given up.
     package mutating func connectionLost(reason: String) -> [Action] {
         guard let current = exchange, isRequestInFlight else {
-            return abandon(reason: exchange?.error.map { "the master answered \($0.words)" } ?? reason)
+            return abandon(reason: exchange?.error.map { "the master answered \($0.explanation)" } ?? reason)
         }
         if current.hasRelayed, let end = current.end {
             // The client has the whole reply, but the state that the request left is unknown, so a transaction counts as lost.
@@ -217,7 +217,7 @@ package struct ForwardingMachine {
         }
         // A reply that ended without being relayed said that the node is no longer master.
         let didNotRun = !current.hasRelayed && (current.end != nil || current.isIdempotent)
-        guard current.isStatement, !didNotRun else { return abandon(reason: current.error.map { "the master answered \($0.words)" } ?? reason) }
+        guard current.isStatement, !didNotRun else { return abandon(reason: current.error.map { "the master answered \($0.explanation)" } ?? reason) }
         let wasAutocommitOff = session.isAutocommitOff
         let lostOtherState = !session.exclusivePins.subtracting(wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction).isEmpty
         // With autocommit off, the statement may have begun a transaction.

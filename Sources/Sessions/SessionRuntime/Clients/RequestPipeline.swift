@@ -13,7 +13,7 @@ struct RequestPipeline {
     private var waiting: Deque<ClientRequest> = []
     private var waitingBytes = 0
     private var runningBytes = 0
-    /// This client's share of `ClientsInCommon.requestBytes`.
+    /// This client's share of `SharedClientState.requestBytes`.
     private var countedBytes = 0
     /// Whether a login is queued. The limits for the requests after it depend on its result.
     private var awaitsLogin = false
@@ -39,7 +39,7 @@ struct RequestPipeline {
     }
 
     mutating func appendMemoryError() {
-        environment.ranOut(of: .requestMemory)
+        environment.reportShortage(of: .requestMemory)
         let reason = "the requests of all clients together take \(environment.requestMemoryBytes) bytes (limits.allRequestBytes)"
         append(.malformed(ReplyError(.memoryLimit, "\(reason); this one was skipped, send it again later")))
     }

@@ -24,7 +24,7 @@ struct DDLPreflight {
     /// Writes the session's default storage engine into a CREATE TABLE, because the slaves do not have that setting.
     func namingEngine(_ statement: Statement) -> Statement {
         let engines = SessionVariables.engines.compactMap { connection.variables[$0] }
-        guard let offset = statement.kind.repetition.engineAt,
+        guard let offset = statement.kind.determinism.engineInsertionOffset,
             let engine = engines.first(where: { environment.defaults.values.differs("default_storage_engine", $0) })
         else { return statement }
         var sql = statement.sql
@@ -32,10 +32,10 @@ struct DDLPreflight {
         return Statement(sql, statement.kind, form: statement.form)
     }
 
-    func check(_ conditions: [TableLook], from index: Int = 0, done: @escaping (Verdict) -> Void) {
+    func check(_ conditions: [TablePrecondition], from index: Int = 0, done: @escaping (Verdict) -> Void) {
         guard index < conditions.count else { return done(.allowed) }
         let condition = conditions[index]
-        let refusal = Verdict.refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(condition.otherwise.words)"))
+        let refusal = Verdict.refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(condition.otherwise.explanation)"))
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
             // LOCK TABLES would commit an open transaction, and release the session's other locks.
@@ -47,7 +47,7 @@ struct DDLPreflight {
     }
 
     /// Calls `done` with nil if the answer depends on the table's rows.
-    private func evaluate(_ condition: TableLook, done: @escaping (Bool?) -> Void) {
+    private func evaluate(_ condition: TablePrecondition, done: @escaping (Bool?) -> Void) {
         if condition.question == .hasNoReferences { return checkReferences(condition, done) }
         let needsPermanent = condition.question == .isPermanent
         guard pins.mayHaveTemporaryTables else { return needsPermanent ? done(true) : checkDefinition(condition, done) }
@@ -58,7 +58,7 @@ struct DDLPreflight {
         }
     }
 
-    private func checkDefinition(_ condition: TableLook, _ done: @escaping (Bool?) -> Void) {
+    private func checkDefinition(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
         lease.query(condition.shapeQuery(connection.charset)) { result in
             guard case .success(let shape) = result else { return done(false) }
             // If the table does not exist, the statement itself fails.
@@ -67,7 +67,7 @@ struct DDLPreflight {
     }
 
     /// Uses the administrator's connection, because the client may not see all databases.
-    private func checkReferences(_ condition: TableLook, _ done: @escaping (Bool?) -> Void) {
+    private func checkReferences(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
         let schema = SQLText.literal(condition.database ?? [], in: connection.charset)
         environment.lookups.query("SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)") {
             if lease.isActive { done((try? $0.get())?.first == "0") }
@@ -75,7 +75,7 @@ struct DDLPreflight {
     }
 
     /// Locks the table, and leaves it locked if it is empty or its rows could be given the same order on every node.
-    private func checkRows(_ condition: TableLook, _ done: @escaping (Bool) -> Void) {
+    private func checkRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
         let conclude: (Bool) -> Void = { isMet in
             if !isMet { connection.query("UNLOCK TABLES") { _ in } }
             done(isMet)
@@ -89,7 +89,7 @@ struct DDLPreflight {
         }
     }
 
-    private func orderRows(_ condition: TableLook, _ done: @escaping (Bool) -> Void) {
+    private func orderRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
         lease.query(RowOrder.query(condition, connection.charset)) { result in
             guard let order = (try? result.get()).flatMap({ RowOrder(condition.name, numbered: condition.numbered, $0) }) else { return done(false) }
             lease.query(order.isCertainQuery) { result in
@@ -100,7 +100,7 @@ struct DDLPreflight {
     }
 }
 
-extension TableLook {
+extension TablePrecondition {
     /// As it is written in SQL.
     var name: [UInt8] { (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table) }
 

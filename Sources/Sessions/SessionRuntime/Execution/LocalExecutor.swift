@@ -89,7 +89,7 @@ final class LocalExecutor: StatementExecutor {
     /// A driver names a database as it connects. If the same account has just been in that database, the server need not be asked.
     private func answersInitialUse(_ statement: LocalStatement) -> Bool {
         guard scope.state.isDriver, !scope.local.hasRunStatement, statement.statement.onlyChangesDatabase, scope.local.settingsToReplay == nil,
-            let name = statement.kind.database, environment.pool.wasLately(in: name, connection.login)
+            let name = statement.kind.database, environment.pool.wasRecentlyUsed(in: name, connection.login)
         else { return false }
         scope.local.database = name
         statement.replies.ended(ResultEnd())
@@ -126,7 +126,9 @@ final class LocalExecutor: StatementExecutor {
     }
 
     private func mayRevealLeftovers(_ leased: MariaDBConnection, to facts: SessionFacts, wasOthers: Bool) -> Bool {
-        if wasOthers, leased.isTainted || leased.hasMessages || !facts.isDisjoint(with: Self.seesLastStatement) || environment.common.views.mayExist {
+        if wasOthers,
+            leased.isTainted || leased.hasDiagnostics || !facts.isDisjoint(with: Self.seesLastStatement) || environment.common.views.mayExist
+        {
             return true
         }
         if wasOthers || leased.isMixed, !facts.isDisjoint(with: Self.seesSequences) { return true }

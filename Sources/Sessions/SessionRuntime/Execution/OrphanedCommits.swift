@@ -15,7 +15,7 @@ final class OrphanedCommits {
         let id = ObjectIdentifier(connection)
         all[id] = connection
         connection.isOrphaned = true
-        guard pool.budget.enterBesides() else { return }
+        guard pool.budget.acquireOverflowSlot() else { return }
         besides.insert(id)
         pool.letGo(connection)
     }
@@ -26,6 +26,6 @@ final class OrphanedCommits {
         guard all.removeValue(forKey: id) != nil else { return }
         guard besides.remove(id) != nil else { return pool.discard(connection) }
         connection.close()
-        pool.budget.leaveBesides()
+        pool.budget.releaseOverflowSlot()
     }
 }

@@ -14,7 +14,7 @@ final class ReplyStream: ResultSink {
 
     private static let queryClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead)]
 
-    let takesPieces = true
+    let acceptsPieces = true
     /// Whether the statement only reads, whatever it locks or calls.
     let isQuery: Bool
     let beganNs = EventLoop.now()
@@ -61,7 +61,7 @@ final class ReplyStream: ResultSink {
     }
 
     func row(_ row: borrowing ResultRow) { if !isDetached { replies.row(row) } }
-    func piece(_ piece: PayloadPiece) { if !isDetached { replies.piece(piece) } }
+    func piece(_ piece: PayloadChunk) { if !isDetached { replies.piece(piece) } }
     func wantsFile(_ name: [UInt8]) { replies.wantsFile(name) }
     func progress(_ report: [UInt8]) { if !isDetached { replies.progress(report) } }
 

@@ -16,7 +16,7 @@ struct RowOrder {
     private let columns: [(name: [UInt8], isText: Bool)]
 
     /// The columns of the table, in rows of name in hexadecimal and whether it is text.
-    static func query(_ look: TableLook, _ charset: String) -> [UInt8] {
+    static func query(_ look: TablePrecondition, _ charset: String) -> [UInt8] {
         let schema = look.database.map { SQLText.literal($0, in: charset) } ?? "DATABASE()"
         return Array(
             """

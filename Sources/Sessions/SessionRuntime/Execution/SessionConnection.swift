@@ -21,7 +21,7 @@ final class SessionConnection {
     private let scope: SessionScope
     private var ticket: PoolTicket?
     /// The effects of the settings that await their replay.
-    private var suspended: (mode: LexicalMode, shape: SessionShape)?
+    private var suspended: (mode: LexicalMode, shape: SessionOverrides)?
     private var modeCache = LexicalModeCache()
 
     init(_ scope: SessionScope) { self.scope = scope }
@@ -33,7 +33,7 @@ final class SessionConnection {
 
     /// The account and options that the session's connections log in with.
     var login: DatabaseAccount? {
-        scope.state.options.isUsual ? scope.identity.account : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.options)
+        scope.state.options.isAllDefaults ? scope.identity.account : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.options)
     }
 
     /// How the database reads the session's SQL.
@@ -46,11 +46,11 @@ final class SessionConnection {
     }
 
     /// The session's deviations from the server's defaults that affect DDL.
-    var shape: SessionShape {
+    var shape: SessionOverrides {
         if pinned == nil, let suspended { return suspended.shape }
         let defaults = environment.defaults
-        let changed = pinned?.variables.filter { !SessionVariables.kinds(shapedBy: $0.key).isEmpty && defaults.values.differs($0.key, $0.value) }
-        return SessionShape(variables: changed?.keys.sorted() ?? [], sqlMode: pinned?.sqlMode ?? defaults.sqlMode)
+        let changed = pinned?.variables.filter { !SessionVariables.kinds(affectedBy: $0.key).isEmpty && defaults.values.differs($0.key, $0.value) }
+        return SessionOverrides(variables: changed?.keys.sorted() ?? [], sqlMode: pinned?.sqlMode ?? defaults.sqlMode)
     }
 
     // MARK: Leases

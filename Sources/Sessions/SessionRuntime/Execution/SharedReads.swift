@@ -86,7 +86,7 @@ final class SharedReads {
             if isLast { self.job = nil }
             if job.stalled == index, EventLoop.now() - stream.beganNs > Self.slowNanoseconds {
                 environment.kinds.unfit(read.kind.shape)
-            } else if index == 0, job.hadLaneAlone, job.stalled == nil, case .success(let result) = end {
+            } else if index == 0, job.startedOnIdleLane, job.stalled == nil, case .success(let result) = end {
                 learn(from: read, stream, result)
             }
             finish(read, stream, end)

@@ -20,11 +20,13 @@ struct StatementRunner {
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
         guard environment.role == .master else { return execute(statement, lease) }
         if let text = statement.kind.dynamicText { return resolve(text, statement, lease) }
-        guard statement.kind.repetition.engineAt != nil || !statement.kind.repetition.looks.isEmpty else { return execute(statement, lease) }
+        guard statement.kind.determinism.engineInsertionOffset != nil || !statement.kind.determinism.looks.isEmpty else {
+            return execute(statement, lease)
+        }
         let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.local.pins)
         var named = statement
         named.statement = preflight.namingEngine(statement.statement)
-        preflight.check(statement.kind.repetition.looks) { [named] verdict in
+        preflight.check(statement.kind.determinism.looks) { [named] verdict in
             switch verdict {
             case .allowed: execute(named, lease)
             case .allowedUnderLock:
@@ -66,7 +68,9 @@ struct StatementRunner {
                 }
                 // The text runs under a sql_mode that only the server knows, so resolving it again would never end.
                 guard kind.dynamicText == nil else {
-                    throw ReplyError(.unknownStatement, "the node can't tell what this statement does: \(Unsorted.Reason.sqlModeInSameText.words)")
+                    throw ReplyError(
+                        .unknownStatement, "the node can't tell what this statement does: \(ClassificationError.Reason.sqlModeInSameText.explanation)"
+                    )
                 }
                 resolved.statement = Statement(sql, kind, form: original.form)
                 run(resolved, lease)
@@ -125,14 +129,14 @@ struct StatementRunner {
             return fail(statement, ReplyError(.unknownStatement, message), stream, lease)
         }
         let unreported = statement.kind.facts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
-        guard !unreported.isEmpty else { return renewDefaults(statement, end, stream, lease) }
-        lease.connection.read(variables: unreported) { if lease.isActive { renewDefaults(statement, end, stream, lease) } }
+        guard !unreported.isEmpty else { return reloadDefaults(statement, end, stream, lease) }
+        lease.connection.read(variables: unreported) { if lease.isActive { reloadDefaults(statement, end, stream, lease) } }
     }
 
-    private func renewDefaults(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+    private func reloadDefaults(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         // A SET GLOBAL may have taken effect even if a later statement of the request failed.
         guard statement.kind.classes.contains(.serverAdministration) else { return conclude(statement, end, stream, lease) }
-        environment.ask({ $0.renewDefaults($1) }, done: { _ in if lease.isActive { conclude(statement, end, stream, lease) } })
+        environment.ask({ $0.reloadDefaults($1) }, done: { _ in if lease.isActive { conclude(statement, end, stream, lease) } })
     }
 
     private func conclude(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
@@ -159,7 +163,7 @@ struct StatementRunner {
         stream.close(result)
         // Writing the reply may have found the client gone.
         guard lease.isActive else { return }
-        if result.warnings > 0 { connection.hasMessages = true }
+        if result.warnings > 0 { connection.hasDiagnostics = true }
         executor.sharedReads.learn(from: statement, stream, result)
         if stream.insertID != 0 {
             (scope.local.lastInsertID, connection.insertID, connection.insertIDOwner) = (stream.insertID, stream.insertID, scope.identity.number)
@@ -182,7 +186,7 @@ struct StatementRunner {
         stream.fail(error.number == Self.unknownTable ? statement.unknownTableError ?? error.reply : error.reply)
         guard lease.isActive else { return }
         let (pins, database) = (scope.local.pins, scope.local.database)
-        lease.connection.hasMessages = true
+        lease.connection.hasDiagnostics = true
         recordEffects(of: statement, on: lease.connection)
         // The server does not report what a write committed before it failed.
         if statement.kind.isWrite { lease.connection.isTainted = true }
@@ -226,7 +230,7 @@ struct StatementRunner {
         recordEffects(of: statement, on: lease.connection)
         connections.settle()
         // The server's own message names options that a client cannot know of.
-        let advice = "nothing of it was done: send it to the master at \(environment.node.masterWords)"
+        let advice = "nothing of it was done: send it to the master at \(environment.node.masterDescription)"
         let error =
             environment.role == .master
             ? ReplyError(.notReady, "the master is being changed, and nothing of this was done; try again shortly")
@@ -243,7 +247,7 @@ struct StatementRunner {
         // A function may have taken a lock, or left other state that the server does not report.
         if statement.kind.facts.contains(.callsFunction) { connection.isTainted = true }
         if classes.contains(.tableDefinition) { environment.common.views.ask() }
-        if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.rightsChanged() }
+        if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
         if classes.contains(.drop), statement.kind.droppedTables == nil { environment.pool.databaseDropped() }
         scope.local.ran(statement.kind, isDriver: scope.state.isDriver)
     }

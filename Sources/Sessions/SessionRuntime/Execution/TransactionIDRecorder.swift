@@ -21,7 +21,7 @@ struct TransactionIDRecorder {
     let lease: ConnectionLease
 
     private var connection: MariaDBConnection { lease.connection }
-    private var outcomes: Outcomes { scope.environment.outcomes }
+    private var outcomes: OutcomeRegistry { scope.environment.outcomes }
 
     // MARK: Before the statement
 

@@ -22,7 +22,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     private var owner: (any ForwardedConnectionOwner)?
     private var packets = PacketReader(payloadBytesMax: ForwardedReply.bytesMax)
     private var greeting: [UInt8]? = []
-    var drainedAgain: (() -> Void)?
+    var onSendBufferDrained: (() -> Void)?
 
     /// Takes the descriptor over.
     init(
@@ -83,8 +83,8 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     func drained() {
-        let heard = drainedAgain
-        drainedAgain = nil
+        let heard = onSendBufferDrained
+        onSendBufferDrained = nil
         heard?()
     }
 

@@ -13,7 +13,7 @@ final class ForwardedReplies: ReplySink {
     init(_ channel: Channel) { self.channel = channel }
 
     var isFull: Bool { channel.isFull }
-    var isOver: Bool { !channel.takesMore }
+    var isOver: Bool { !channel.acceptsWrites }
     var writtenBytes: UInt64 { channel.writtenTotal }
 
     private func send(_ kind: ForwardedReply.Kind, _ payload: UnsafeRawBufferPointer) {
@@ -28,7 +28,7 @@ final class ForwardedReplies: ReplySink {
 
     func row(_ row: borrowing ResultRow) { send(.row, row.payload) }
 
-    func piece(_ piece: PayloadPiece) { send(.rowPiece, piece.forwarded) }
+    func piece(_ piece: PayloadChunk) { send(.rowPiece, piece.forwarded) }
 
     func prepared(_ statement: PreparedStatement) { send(.prepared, statement.forwarded) }
 

@@ -14,7 +14,7 @@ enum ForwardedReply {
 
     case column(ColumnDefinition, isLast: Bool)
     case row(UnsafeRawBufferPointer)
-    case rowPiece(PayloadPiece)
+    case rowPiece(PayloadChunk)
     case prepared(PreparedStatement)
     case wantsFile([UInt8])
     case progress([UInt8])
@@ -33,7 +33,7 @@ enum ForwardedReply {
             switch kind {
             case .column, .lastColumn: self = .column(try ColumnDefinition(payload: rest), isLast: kind == .lastColumn)
             case .row: self = .row(rest)
-            case .rowPiece: self = .rowPiece(try PayloadPiece(&reader))
+            case .rowPiece: self = .rowPiece(try PayloadChunk(&reader))
             case .wantsFile: self = .wantsFile([UInt8](rest))
             case .progress: self = .progress([UInt8](rest))
             case .prepared: self = .prepared(try PreparedStatement(&reader))
@@ -55,17 +55,17 @@ enum ForwardedReply {
 }
 
 extension PayloadReader {
-    fileprivate mutating func text() throws(ShortPayload) -> String { String(decoding: try lengthEncodedString(), as: UTF8.self) }
+    fileprivate mutating func text() throws(TruncatedPayloadError) -> String { String(decoding: try lengthEncodedString(), as: UTF8.self) }
 }
 
 extension [UInt8] {
     fileprivate mutating func append(text: String) { append(lengthEncoded: Array(text.utf8)) }
 }
 
-extension PayloadPiece {
+extension PayloadChunk {
     private enum Flag { static let first: UInt8 = 1, last: UInt8 = 2, beginsPacket: UInt8 = 4 }
 
-    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+    fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let (flags, packetBytes) = (try reader.integer(UInt8.self), try reader.integer(UInt32.self))
         self.init(
             bytes: reader.rest, packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil, isFirst: flags & Flag.first != 0,
@@ -80,7 +80,7 @@ extension PayloadPiece {
 }
 
 extension PreparedStatement {
-    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+    fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         self.init()
         warnings = try reader.integer(UInt16.self)
         let name = [UInt8](try reader.lengthEncodedString())
@@ -103,7 +103,7 @@ extension PreparedStatement {
 }
 
 extension ResultEnd {
-    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+    fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         self.init()
         affected = try reader.lengthEncodedInteger()
         insertID = try reader.lengthEncodedInteger()
@@ -129,7 +129,7 @@ extension ResultEnd {
 
 extension ReplyError {
     /// Nil: a code that this node does not know.
-    fileprivate init?(_ reader: inout PayloadReader) throws(ShortPayload) {
+    fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let (number, word, state) = (try reader.integer(UInt16.self), try reader.text(), try reader.text())
         let message = try reader.lengthEncodedString()
         if word.isEmpty {
@@ -157,13 +157,13 @@ extension ReplyError {
 extension ReplyField {
     private enum Kind { static let word: UInt8 = 0, text: UInt8 = 1, number: UInt8 = 2 }
 
-    fileprivate init(_ reader: inout PayloadReader) throws(ShortPayload) {
+    fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let (kind, name) = (try reader.integer(UInt8.self), try reader.text())
         switch kind {
         case Kind.word: self = .word(name)
         case Kind.text: self = .text(name, try reader.text())
         case Kind.number: self = .number(name, try reader.lengthEncodedInteger())
-        default: throw ShortPayload()
+        default: throw TruncatedPayloadError()
         }
     }
 

@@ -11,7 +11,7 @@ struct ForwardedRow {
     private var packetBytes = 0
     private var isPassing = false
 
-    mutating func take(_ piece: PayloadPiece, into replies: any ReplySink) {
+    mutating func take(_ piece: PayloadChunk, into replies: any ReplySink) {
         if piece.isFirst { self = ForwardedRow() }
         if isPassing { return replies.piece(piece) }
         if piece.isFirst { packetBytes = piece.packetBytes ?? 0 }
@@ -23,7 +23,7 @@ struct ForwardedRow {
         } else if held.count > Self.heldBytesMax {
             let first = held
             (held, isPassing) = ([], true)
-            first.withUnsafeBytes { replies.piece(PayloadPiece(bytes: $0, packetBytes: packetBytes, isFirst: true, isLast: false)) }
+            first.withUnsafeBytes { replies.piece(PayloadChunk(bytes: $0, packetBytes: packetBytes, isFirst: true, isLast: false)) }
         }
     }
 }

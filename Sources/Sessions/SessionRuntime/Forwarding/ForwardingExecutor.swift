@@ -82,7 +82,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func lose(_ reason: String) { perform(scope.state.master.connectionLost(reason: reason)) }
 
     private func connect() {
-        guard let master = environment.node.masterAddress else { return lose(environment.node.noMasterWords) }
+        guard let master = environment.node.masterAddress else { return lose(environment.node.noMasterReason) }
         address = master
         dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, timeoutMs: Self.connectTimeoutMs) { this, result in
             this.dialer = nil
@@ -138,7 +138,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             guard let actions = scope.state.master.settled(pins: pins, mode: mode) else { return protocolViolated() }
             return perform(actions)
         // The master closes a session that has been idle for too long.
-        case .failed(let error) where scope.state.master.isIdle: return lose("the master ended it: \(error.words)")
+        case .failed(let error) where scope.state.master.isIdle: return lose("the master ended it: \(error.explanation)")
         case .failed(let error): end = .error(error)
         case .ended(let result): end = result.more ? nil : .result(result)
         case .done(let fields): end = .fields(fields)
@@ -186,7 +186,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
 
     /// The session's state on the other side can no longer be known, so the connection is given up.
     private func protocolViolated() {
-        let reason = "the peer at \(environment.node.masterWords) does not follow the forwarding protocol of this version"
+        let reason = "the peer at \(environment.node.masterDescription) does not follow the forwarding protocol of this version"
         environment.log.warning("a session's connection to the master was dropped", ["why": reason])
         lose(reason)
     }

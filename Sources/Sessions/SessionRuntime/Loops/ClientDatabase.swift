@@ -12,7 +12,7 @@ package struct ClientDatabase: Sendable {
 
     /// As whom a bare statement runs where clients have no accounts; nil: as any other. `isOperator`: who can open the database's own socket, too, and so may
     /// hand on every right.
-    func account(for office: Classification.Office, isOperator: Bool) -> DatabaseAccount? {
+    func account(for office: Classification.AdminScope, isOperator: Bool) -> DatabaseAccount? {
         switch office {
         case .server: administrator
         case .accounts: isOperator ? administrator : granting

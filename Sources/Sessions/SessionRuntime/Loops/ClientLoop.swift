@@ -33,7 +33,7 @@ package actor ClientLoop {
     /// Runs on that executor, which has a loop already or is to get one.
     init(_ executor: LoopExecutor) { self.executor = executor }
 
-    func begin(_ loop: sending EventLoop, _ common: ClientsInCommon, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
+    func begin(_ loop: sending EventLoop, _ common: SharedClientState, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
         service = ClientService(SessionEnvironment(loop, common, services, node, log: log, meter: meter))
     }
 

@@ -20,20 +20,20 @@ import Telemetry
 
     private let context: NodeContext
     private let facts: @LoopActor () -> NodeFacts
-    package let common: ClientsInCommon
+    package let common: SharedClientState
     private let clients: [ClientLoop]
     /// For those who look after the node, on its own loop: however busy clients keep theirs.
     private let operators: ClientLoop
     /// Busy clients hold up no probe, and a flood of requests no client and no election.
     private let http: ClientLoop
-    package let rights: RightsWatch
-    private let views: SessionViews
+    package let rights: PrivilegeWatch
+    private let views: SessionViewDetector
     package let logins: LoginQueue
-    package let upkeep: OutcomeUpkeep
+    package let upkeep: OutcomeMaintenance
     private var defaults = SessionDefaults()
     private var told: NodeFacts
     private var messages: [@Sendable (ClientService) -> Void] = []
-    private var isTelling = false
+    private var isPublishScheduled = false
     private var next = 0
 
     /// - Parameter facts: what the node is now.
@@ -44,13 +44,13 @@ import Telemetry
         self.context = context
         self.facts = facts
         let settings = context.settings
-        common = ClientsInCommon(
+        common = SharedClientState(
             context.applied, context.encryption, connectionsMax: settings.pool.connectionsMax, outputBytes: settings.limits.allOutputBytes,
             loops: threads.all.count)
-        rights = RightsWatch(context.loop, common.rights)
-        views = SessionViews(context.database.control, common.views)
+        rights = PrivilegeWatch(context.loop, common.rights)
+        views = SessionViewDetector(context.database.control, common.views)
         logins = LoginQueue(context, rights, common.rights)
-        upkeep = OutcomeUpkeep(context, common.outcomes) { facts().writeRefusal != nil }
+        upkeep = OutcomeMaintenance(context, common.outcomes) { facts().writeRefusal != nil }
         told = facts()
         operators = ClientLoop(LoopActor.executor)
         // It is this very loop, and this its thread.
@@ -68,7 +68,7 @@ import Telemetry
         clients = threads.all.map { begin($0, $1) }
         http = begin(threads.http.0, threads.http.1)
         context.database.control.besides = [context.database.positions, rights.connection]
-        lookLater()
+        scheduleCheck()
     }
 
     private var all: [ClientLoop] { clients + [operators, http] }
@@ -92,26 +92,26 @@ import Telemetry
     // MARK: Telling
 
     /// The node may be another than it was.
-    package func nodeChanged() { tellLater() }
+    package func nodeChanged() { schedulePublish() }
 
     /// Every loop hears it, behind what was told before.
     package func tell(_ message: @escaping @Sendable (ClientService) -> Void) {
         messages.append(message)
-        tellLater()
+        schedulePublish()
     }
 
-    private func tellLater() {
-        guard !isTelling else { return }
-        isTelling = true
+    private func schedulePublish() {
+        guard !isPublishScheduled else { return }
+        isPublishScheduled = true
         context.loop.atTurnEnd(self)
     }
 
     package func turnEnded() {
-        isTelling = false
-        tellNow()
+        isPublishScheduled = false
+        publishNow()
     }
 
-    package func tellNow() {
+    package func publishNow() {
         let now = facts()
         if now != told {
             told = now
@@ -123,10 +123,10 @@ import Telemetry
         for loop in self.all { loop.post { service in for message in all { message(service) } } }
     }
 
-    private func lookLater() {
+    private func scheduleCheck() {
         context.loop.after(milliseconds: Self.lookMs) { [weak self] in
             self?.nodeChanged()
-            self?.lookLater()
+            self?.scheduleCheck()
         }
     }
 
@@ -136,19 +136,19 @@ import Telemetry
     package func look(by administrator: DatabaseTarget?) { tell { $0.environment.lookups.use(administrator) } }
 
     /// The server was started.
-    package func databaseBegins() { views.begin() }
+    package func databaseStarted() { views.begin() }
 
     /// A client changed the server's variables. `done` hears whether new connections are to begin otherwise.
-    package func renewDefaults(_ done: @escaping @LoopActor (Bool) -> Void) {
+    package func reloadDefaults(_ done: @escaping @LoopActor (Bool) -> Void) {
         let old = defaults
-        findDefaults { [self] error in
+        loadDefaults { [self] error in
             if error == nil { defaults = old.renewed(by: defaults) }
             done(defaults != old)
         }
     }
 
     /// `done` hears what is wrong, or nil once it is known what sessions begin with there.
-    package func findDefaults(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
+    package func loadDefaults(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
         context.database.control.query(SessionDefaults.query) { [self] result in
             switch result {
             case .success(let found):
@@ -193,11 +193,11 @@ import Telemetry
     /// Takes over what can change while the node runs.
     package func reload() { common.output.bytesMax = context.settings.limits.allOutputBytes }
 
-    package func ranOut(of kind: Shortages.Kind) { if common.ranOut(of: kind) { context.log.warning(kind.event) } }
+    package func reportShortage(of kind: ResourceShortages.Kind) { if common.reportShortage(of: kind) { context.log.warning(kind.event) } }
 
     /// Sessions that write here, or have a transaction open: by the server's numbers of their connections. Transactions that have only read, and that nobody
     /// went on with for so long, are ended first. What was told before holds by then.
-    package func findOpen(endingReadersAfterMs milliseconds: Int, _ done: @escaping @LoopActor ([UInt]) -> Void) {
+    package func findActiveConnections(endingReadersAfterMs milliseconds: Int, _ done: @escaping @LoopActor ([UInt]) -> Void) {
         gather({ $0.activeConnections(endingReadersAfterMs: milliseconds) }) { done($0.flatMap { $0 }) }
     }
 

@@ -8,7 +8,7 @@ import StatementGate
 /// What clients' sessions begin with in this node's database: what the gate has to know of them, and what their connections are set up with.
 struct SessionDefaults: Equatable {
     private(set) var sqlMode: String
-    let values: ServerValues
+    let values: ServerVariableDefaults
     /// False until the database has been up once.
     let isKnown: Bool
     /// Whether a driver's session begins with autocommit on. Pooled connections and text sessions always do.
@@ -26,14 +26,14 @@ struct SessionDefaults: Equatable {
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"
         collation = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
         packetBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
-        values = ServerValues(variables)
+        values = ServerVariableDefaults(variables)
     }
 
     /// Those of the variables that this server has; what belongs to sessions alone begins with their own value.
     ///
     /// The greeting has one byte for the collation. If the server's has a larger number, the first one of its character set stands for it.
     static let query: String = {
-        let names = SessionVariables.watched + SessionVariables.shapingOfServer.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
+        let names = SessionVariables.watched + SessionVariables.globalsAffectingDDL.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
         return """
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS value \
             FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME IN (\(names.map { "'\($0)'" }.joined(separator: ","))) \

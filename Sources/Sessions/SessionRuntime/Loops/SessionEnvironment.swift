@@ -18,7 +18,7 @@ import StatementGate
     /// The reason why clients' statements cannot run now, or nil if they can.
     var notReady: ReplyError? { get }
     /// Reads the server's global variables again after a client changed them, for the sessions that begin afterwards.
-    func renewDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void)
+    func reloadDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void)
     /// Finds the position that a linearizable read must see if it arrives now.
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void)
     /// Whether the log certainly has another transaction at that position, because a failover rolled the original back.
@@ -40,7 +40,7 @@ package struct NodeServices: Sendable {
 package final class SessionEnvironment {
     package let loop: EventLoop
     package let log: NodeLog
-    package let common: ClientsInCommon
+    package let common: SharedClientState
     package let authenticator: Authenticator
     package let admin: AdminGateway
     let pool: ConnectionPool
@@ -49,8 +49,8 @@ package final class SessionEnvironment {
     let lookups: ControlConnection
     let orphanedCommits: OrphanedCommits
     let meter: LoopMeter
-    var kinds = StatementKinds()
-    var texts = ClassifiedTexts()
+    var kinds = FastReadTracker()
+    var texts = ClassificationCache()
     private(set) var database: ClientDatabase?
     /// The shared client account of the most recent database.
     private(set) var clientAccount: DatabaseAccount?
@@ -61,7 +61,7 @@ package final class SessionEnvironment {
     private let view: NodeView
     private let delegate: any SessionDelegate
 
-    init(_ loop: EventLoop, _ common: ClientsInCommon, _ services: NodeServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
+    init(_ loop: EventLoop, _ common: SharedClientState, _ services: NodeServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
         (self.loop, self.common, self.log, self.meter, delegate) = (loop, common, log, meter, services.delegate)
         view = NodeView(loop, facts) { services.delegate.publishFacts() }
         pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.pool, rights: common.rights)
@@ -84,7 +84,7 @@ package final class SessionEnvironment {
     package var settings: NodeSettings { _read { yield view.facts.settings } }
     var role: Role { conditions.role }
     var applied: AppliedPosition { common.applied }
-    var outcomes: Outcomes { common.outcomes }
+    var outcomes: OutcomeRegistry { common.outcomes }
     /// Whether commits wait for a quorum. A waiting commit must not be broken off, because the database would then complete it.
     var commitsWait: Bool { applied.limit != nil }
 
@@ -110,7 +110,7 @@ package final class SessionEnvironment {
         if role == .master { applied.committed(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs()) }
     }
 
-    package func ranOut(of kind: Shortages.Kind) { if common.ranOut(of: kind) { log.warning(kind.event) } }
+    package func reportShortage(of kind: ResourceShortages.Kind) { if common.reportShortage(of: kind) { log.warning(kind.event) } }
 
     // MARK: The database
 

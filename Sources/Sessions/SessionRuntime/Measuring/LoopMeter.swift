@@ -4,12 +4,12 @@ package import Telemetry
 /// What one loop has done. That loop writes it; it can be read however busy that is.
 package final class LoopMeter: Sendable {
     /// The node's own loop reads this one, so it is never held for longer than it takes to count.
-    private let counts = Mutex(LoopMeasures())
+    private let counts = Mutex(LoopCounters())
     private let table = Mutex(DigestTable())
 
     package init() {}
 
-    package var measures: LoopMeasures { counts.withLock { $0 } }
+    package var measures: LoopCounters { counts.withLock { $0 } }
     package var digests: DigestTable { table.withLock { $0 } }
 
     func add(_ statement: MeasuredStatement, _ run: StatementRun, isSlow: Bool) {

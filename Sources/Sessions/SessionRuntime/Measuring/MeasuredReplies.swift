@@ -73,7 +73,7 @@ final class MeasuredReplies: ReplySink {
         filtered.withUnsafeBytes { client.row(ResultRow(payload: $0)) }
     }
 
-    func piece(_ piece: PayloadPiece) {
+    func piece(_ piece: PayloadChunk) {
         if piece.isFirst { run.rows &+= 1 }
         client.piece(piece)
     }

@@ -11,7 +11,7 @@ struct OutcomeLookup {
 
     init(_ environment: SessionEnvironment) { self.environment = environment }
 
-    private var outcomes: Outcomes { environment.outcomes }
+    private var outcomes: OutcomeRegistry { environment.outcomes }
 
     /// Calls `done` with nil if the local database does not have the ID.
     func findLocally(_ id: TransactionID, _ done: @escaping (Result<TransactionOutcome?, ReplyError>) -> Void) {
@@ -34,7 +34,7 @@ struct OutcomeLookup {
         // The connection broke, and its server thread may still be committing.
         environment.lookups.query("SELECT COUNT(*) AS n FROM information_schema.processlist WHERE id=\(session)") { result in
             guard (try? result.get())?.first == "0" else { return done(.success(.open)) }
-            outcomes.isNotLost(id)
+            outcomes.clearLost(id)
             findInTable(id, done)
         }
     }

@@ -5,7 +5,7 @@ import NodeCore
 /// `ddbnode.outcomes`: the ids of transactions that are committed. A row is written by the transaction itself, so it is there, on every node, exactly
 /// when that is.
 package enum OutcomeTable {
-    /// `nowMs`: of the cluster's `RunningTime`.
+    /// `nowMs`: of the cluster's `ClusterUptimeClock`.
     static func insert(_ id: TransactionID, nowMs: UInt64) -> String {
         "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('\(id)', \(nowMs))"
     }
@@ -13,7 +13,7 @@ package enum OutcomeTable {
     static func find(_ id: TransactionID) -> String { "SELECT gtid FROM ddbnode.outcomes WHERE id='\(id)'" }
 
     /// Nobody knows a transaction's GTID while it is open, so it is told afterwards.
-    static func store(_ outcomes: [RememberedOutcomes.Entry]) -> String {
+    static func store(_ outcomes: [OutcomeCache.Entry]) -> String {
         let cases = outcomes.map { "WHEN '\($0.id)' THEN '\($0.gtid)'" }.joined(separator: " ")
         let ids = outcomes.map { "'\($0.id)'" }.joined(separator: ",")
         return "UPDATE ddbnode.outcomes SET gtid = CASE id \(cases) END WHERE id IN (\(ids)) AND gtid IS NULL"

@@ -35,11 +35,11 @@ package final class BinlogFileCursor: @unchecked Sendable {
     }
 
     /// Returns a chunk of complete transactions, or the next piece of a larger one. Throws if the files end too early.
-    package func read() throws(JournalProblem) -> LogPiece {
+    package func read() throws(JournalProblem) -> LogChunk {
         let isMore = !rest.isEmpty
         if !isMore { rest = try readTransactions()[...] }
         defer { rest = rest.dropFirst(Self.chunkBytes) }
-        return LogPiece(events: Array(rest.prefix(Self.chunkBytes)), isMore: isMore, last: rest.count > Self.chunkBytes ? nil : last)
+        return LogChunk(events: Array(rest.prefix(Self.chunkBytes)), isMore: isMore, last: rest.count > Self.chunkBytes ? nil : last)
     }
 
     private func readTransactions() throws(JournalProblem) -> [UInt8] {

@@ -90,14 +90,14 @@ package struct BinlogFileReader: ~Copyable {
     }
 
     /// Returns the offset of the first valid event at or after `start`, ignoring any bytes before it, or nil if there is none.
-    static func soundEvent(in path: String, from start: Int) throws(JournalProblem) -> Int? {
+    static func firstValidEvent(in path: String, from start: Int) throws(JournalProblem) -> Int? {
         let descriptor = Glibc.open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
         defer { close(descriptor) }
-        let search = SoundEventSearch(checksum: Digests.crc32)
+        let search = ValidEventScanner(checksum: Digests.crc32)
         var offset = start
         while true {
-            let chunk = try DiskFile.read(descriptor, path, from: offset, count: chunkBytes + SoundEventSearch.eventBytesMax)
+            let chunk = try DiskFile.read(descriptor, path, from: offset, count: chunkBytes + ValidEventScanner.eventBytesMax)
             if chunk.isEmpty { return nil }
             if let found = chunk.withUnsafeBytes({ search.first(in: $0, places: chunkBytes) }) { return offset + found }
             offset += chunkBytes

@@ -88,7 +88,7 @@ package struct BinlogFiles {
         } catch {
             guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.isTear else { throw error }
             // No valid event follows a torn tail, so finding one means corruption.
-            if !mayHaveHoles, try BinlogFileReader.soundEvent(in: path, from: Int(fault.offset)) != nil { throw error }
+            if !mayHaveHoles, try BinlogFileReader.firstValidEvent(in: path, from: Int(fault.offset)) != nil { throw error }
         }
     }
 }

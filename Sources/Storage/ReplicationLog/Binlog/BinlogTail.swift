@@ -47,7 +47,7 @@ package import SystemIO
 
     /// Records that the database has sent everything up to `place`. If `isAll`, nothing later was read here, so reading continues from
     /// there.
-    package func sent(upTo place: BinlogPlace, isAll: Bool) {
+    package func sent(upTo place: BinlogCoordinates, isAll: Bool) {
         if place.file == file, sent < place.offset { (sent, isFull) = (place.offset, false) }
         guard isAll, !isClosed else { return }
         if place.file != file { open(place.file) }
@@ -81,7 +81,7 @@ package import SystemIO
             guard count > 0 else { return }
             let piece = UnsafeRawBufferPointer(rebasing: bytes[..<count])
             do throws(BinlogError) {
-                let whole = try WholeGroups(piece, Digests.crc32)
+                let whole = try CompleteGroups(piece, Digests.crc32)
                 for group in whole.groups { take(group.gtid, UnsafeRawBufferPointer(rebasing: piece[group.range])) }
                 offset += UInt64(whole.end)
                 isFull = whole.end == 0 && count == room

@@ -6,7 +6,7 @@ package import EventLoop
 package import Replication
 
 /// The event loop's interface to a slave's durable copy of the master's events. Disk I/O runs on a dedicated queue, except for short syncs
-/// on a disk that is known to be fast (see `SyncPace`).
+/// on a disk that is known to be fast (see `SyncLatencyTracker`).
 @LoopActor package final class Journal: TurnEndWork {
     private static let queue = DispatchQueue(label: "ddbnode.journal")
     private static let markQueue = DispatchQueue(label: "ddbnode.journal-mark")
@@ -30,7 +30,7 @@ package import Replication
     private var isWriting = false
     /// The number of queued jobs whose completion has not reached the loop yet.
     private var jobs = 0
-    var pace = SyncPace()
+    var pace = SyncLatencyTracker()
     private var whenSettled: [@LoopActor () -> Void] = []
 
     /// Called when more of the journal can be read.
@@ -269,9 +269,9 @@ package import Replication
     }
 
     /// Rescans and repairs all files as `open` does, and updates `findings`. No link may continue its earlier stream.
-    package func lookThrough(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
+    package func rescan(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         alone { files throws(JournalProblem) in
-            try files.lookThrough()
+            try files.rescan()
         } done: { result in
             if case .failure(let problem) = result { done(problem) } else { done(nil) }
         }

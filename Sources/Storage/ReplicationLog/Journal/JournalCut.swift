@@ -65,8 +65,8 @@ extension JournalFiles {
     private func save(_ place: Place, after position: Position, _ path: String?) throws(JournalProblem) -> JournalCut {
         var before = history
         before.cut(to: position)
-        var tail: SavedTail?
-        if let path, let format = place.format { tail = try SavedTail(path, format, after: before.state.suffix(Self.headWritersMax)) }
+        var tail: TruncatedTailWriter?
+        if let path, let format = place.format { tail = try TruncatedTailWriter(path, format, after: before.state.suffix(Self.headWritersMax)) }
         var cut = JournalCut()
         for segment in index.segments where segment.number >= place.segment.number {
             let from = segment.number == place.segment.number ? place.bytes : nil
@@ -76,7 +76,7 @@ extension JournalFiles {
         return cut
     }
 
-    private func take(_ segment: JournalSegment, from: Int?, _ cut: inout JournalCut, _ tail: SavedTail?) throws(JournalProblem) {
+    private func take(_ segment: JournalSegment, from: Int?, _ cut: inout JournalCut, _ tail: TruncatedTailWriter?) throws(JournalProblem) {
         let path = Self.path(directory, segment)
         var reader =
             if let from { try BinlogFileReader(path, from: from, upTo: segment.bytes) } else { try BinlogFileReader(path, upTo: segment.bytes) }

@@ -71,7 +71,7 @@ package final class JournalFiles: @unchecked Sendable {
     private var isNew: Bool
     package private(set) var failures = 0
 
-    private init(_ opening: JournalOpening, segmentBytes: Int, start: LogHistory?) throws(JournalProblem) {
+    private init(_ opening: JournalRecovery, segmentBytes: Int, start: LogHistory?) throws(JournalProblem) {
         directory = opening.directory
         mark = opening.mark
         findings = opening.findings
@@ -94,7 +94,7 @@ package final class JournalFiles: @unchecked Sendable {
     /// Opens and repairs the journal. `findings` lists the problems found. `isMarked` is true if a mark file must already exist.
     package static func open(directory: String, segmentBytes: Int, isMarked: Bool = false) throws(JournalProblem) -> (JournalFiles, JournalIndex) {
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
-        var opening = JournalOpening(directory, try JournalMark(directory + ".mark", isExpected: isMarked))
+        var opening = JournalRecovery(directory, try JournalMark(directory + ".mark", isExpected: isMarked))
         try opening.run()
         let start = opening.segments.isEmpty ? try opening.readStart() : nil
         let files = try JournalFiles(opening, segmentBytes: segmentBytes, start: start)
@@ -108,9 +108,9 @@ package final class JournalFiles: @unchecked Sendable {
     }
 
     /// Rescans and repairs the files as `open` does, keeping the same mark.
-    package func lookThrough() throws(JournalProblem) {
+    package func rescan() throws(JournalProblem) {
         try finishWriting()
-        var opening = JournalOpening(directory, mark)
+        var opening = JournalRecovery(directory, mark)
         try opening.run()
         guard let index = JournalIndex(opening.segments) else { throw .notContiguous }
         if descriptor >= 0 { close(descriptor) }
@@ -129,7 +129,7 @@ package final class JournalFiles: @unchecked Sendable {
         durableLast = last
     }
 
-    private func beginMark(_ opening: JournalOpening) throws(JournalProblem) {
+    private func beginMark(_ opening: JournalRecovery) throws(JournalProblem) {
         switch mark.found {
         case .sound: try mark.note(last)
         // An earlier version kept no mark. It acknowledged what is in the journal, unless some of that is lost.

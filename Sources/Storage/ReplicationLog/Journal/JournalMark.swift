@@ -54,14 +54,14 @@ package final class JournalMark: @unchecked Sendable {
     private(set) var isBegun: Bool
     /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, but never
     /// newer.
-    let isOfEarlierStart: Bool
+    let isFromEarlierBoot: Bool
     private let start: String
     private let descriptor: Int32
 
     /// - Parameter isExpected: whether the file must already exist.
     init(_ path: String, isExpected: Bool) throws(JournalProblem) {
         self.path = path
-        let now = MachineStart.id ?? "-"
+        let now = MachineBoot.id ?? "-"
         start = now
         descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
@@ -73,7 +73,7 @@ package final class JournalMark: @unchecked Sendable {
             throw .system(path, failure)
         }
         let record = Self.parse(bytes[..<count])
-        isOfEarlierStart = record.map { $0.start != "-" && now != "-" && $0.start != now } ?? false
+        isFromEarlierBoot = record.map { $0.start != "-" && now != "-" && $0.start != now } ?? false
         promise = record?.promise ?? .unknown
         isBegun = record != nil
         found = record != nil ? .sound : count > 0 ? .damaged : isExpected ? .missing : .none
@@ -97,7 +97,7 @@ package final class JournalMark: @unchecked Sendable {
     /// Formats the record: `acknowledged <position> <boot ID> <checksum>`, padded with spaces and ended by a newline.
     private static func text(_ words: ArraySlice<Substring>) -> String {
         let content = "acknowledged " + words.joined(separator: " ")
-        let line = content + " " + CheckedText.checksum(content)
+        let line = content + " " + ChecksummedText.checksum(content)
         return line + String(repeating: " ", count: max(0, recordBytes - 1 - line.utf8.count)) + "\n"
     }
 

@@ -46,7 +46,7 @@ package final class JournalReader: @unchecked Sendable {
     private var heldAt: UInt64?
     private var buffer: [UInt8] = []
     /// The state of a partly read event that is larger than a chunk.
-    private var underWay: (sum: EventSum, packets: PacketsUnderWay)?
+    private var underWay: (sum: EventChecksumVerifier, packets: StreamingPacketWriter)?
     /// The replica's current file name, which a heartbeat must contain.
     package private(set) var fileName = ""
 
@@ -169,9 +169,9 @@ package final class JournalReader: @unchecked Sendable {
     }
 
     private func begin(_ header: EventHeader, _ out: inout [UInt8]) {
-        var packets = PacketsUnderWay(payloadBytes: header.eventBytes + 1)
+        var packets = StreamingPacketWriter(payloadBytes: header.eventBytes + 1)
         if case .packets = form, !isSkipping { withUnsafeBytes(of: UInt8(0)) { packets.append($0, sequence: &sequence, into: &out) } }
-        underWay = (EventSum(eventBytes: header.eventBytes), packets)
+        underWay = (EventChecksumVerifier(eventBytes: header.eventBytes), packets)
     }
 
     /// Forwards the buffered part of the current large event and returns its length. The last piece is forwarded only if the checksum is

@@ -28,7 +28,7 @@ package struct ScannedSegment {
     package let end: End
 
     /// Whether the header, which holds the format description and the preceding GTID state, could be read.
-    var hasHead: Bool { summary.formatDescription != nil && summary.stateAtHead != nil }
+    var hasHead: Bool { summary.formatDescription != nil && summary.initialGTIDState != nil }
 
     init(_ directory: String, _ number: UInt32) throws(JournalProblem) {
         let path = JournalFiles.path(directory, JournalSegment(number: number, after: .start, last: .start, bytes: 0))
@@ -43,7 +43,7 @@ package struct ScannedSegment {
         let fault = try Self.scan(descriptor, path, &scanner)
         summary = scanner.summary
         end = try Self.end(scanner, fault, descriptor, path)
-        let after = summary.stateAtHead?.filter { $0.domain == 0 }.map { Position($0) }.max() ?? .start
+        let after = summary.initialGTIDState?.filter { $0.domain == 0 }.map { Position($0) }.max() ?? .start
         segment = JournalSegment(number: number, after: after, last: summary.last.map { Position($0) } ?? after, bytes: Int(summary.validBytes))
     }
 
@@ -71,7 +71,7 @@ package struct ScannedSegment {
         let hasRest = try holdsMoreThanZeros(descriptor, path, from: at)
         if !hasRest, open == nil { return .whole }
         let why = hasRest ? "\(fault?.error ?? .truncated)" : open.map { "transaction \($0) is incomplete" } ?? ""
-        return try BinlogFileReader.soundEvent(in: path, from: at) == nil ? .torn(at: at, why) : .damaged(at: at, why)
+        return try BinlogFileReader.firstValidEvent(in: path, from: at) == nil ? .torn(at: at, why) : .damaged(at: at, why)
     }
 
     private static func holdsMoreThanZeros(_ descriptor: Int32, _ path: String, from start: Int) throws(JournalProblem) -> Bool {

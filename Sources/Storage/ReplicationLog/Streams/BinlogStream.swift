@@ -56,10 +56,10 @@ import SystemIO
     private var groups = GroupTracker()
     /// The handling of the remaining pieces of a large event.
     private var rest: Rest?
-    private var places = CommitPlaces()
+    private var places = PendingSemiSyncAcks()
     /// The position up to which commits have been released.
     private var released = Position.start
-    private var batch = EventsFrame()
+    private var batch = EventsFrameBuilder()
     private var isFlushAsked = false
     private var mayGoOn = true
     private let gathers: Bool
@@ -142,7 +142,7 @@ import SystemIO
             if !isWhole { rest = .shipped(ends: nil, wantsAck: false) }
             return append(event)
         case .formatDescription:
-            var frame = EventsFrame()
+            var frame = EventsFrameBuilder()
             frame.append(event)
             format = frame.take()
             return append(event)
@@ -212,7 +212,7 @@ import SystemIO
     private func beginTail() {
         guard mayReadAhead else { return }
         do throws(SystemError) {
-            try owner.directory.keepReadAhead()
+            try owner.directory.storeReadAhead()
             tail = try BinlogTail(owner.loop, directory: owner.binlogDirectory) { [weak self] in self?.readAhead() }
         } catch {
             mayReadAhead = false
@@ -296,10 +296,10 @@ import SystemIO
     private func readerEnded(_ end: BinlogReaderEnd) {
         binlog = nil
         switch end {
-        case .positionGone(let words):
+        case .positionGone(let explanation):
             let gone = reader?.gone
             close()
-            gone?(words)
+            gone?(explanation)
         case .lost(let why), .refused(let why):
             owner.log.warning("the binlog reader was interrupted; restarting it", ["reader": "\(serverID)", "why": why])
             beginLater()

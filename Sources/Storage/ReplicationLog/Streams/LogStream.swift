@@ -19,7 +19,7 @@ extension BinlogStream: LogStream {}
 
     private let loop: EventLoop
     /// Returns the next read operation, or nil if there is nothing to read for now.
-    private let next: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogPiece)?
+    private let next: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?
     /// Consumes a frame. Returning false pauses the stream until `resume()`.
     private let take: @LoopActor (_ frame: [UInt8], _ last: Position?) -> Bool
     private let failed: @LoopActor (String) -> Void
@@ -28,7 +28,7 @@ extension BinlogStream: LogStream {}
     private var isClosed = false
 
     package init(
-        _ loop: EventLoop, next: @escaping @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogPiece)?,
+        _ loop: EventLoop, next: @escaping @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?,
         take: @escaping @LoopActor ([UInt8], Position?) -> Bool, failed: @escaping @LoopActor (String) -> Void
     ) {
         self.loop = loop
@@ -51,7 +51,7 @@ extension BinlogStream: LogStream {}
         }
     }
 
-    private func read(_ result: Result<LogPiece, JournalProblem>) {
+    private func read(_ result: Result<LogChunk, JournalProblem>) {
         isReading = false
         guard !isClosed else { return }
         switch result {
@@ -90,7 +90,7 @@ extension FileStream {
                 guard reader.hasMore(in: index) else { return nil }
                 return { () throws(JournalProblem) in
                     let isMore = reader.isWithinEvent
-                    do throws(JournalReadProblem) { return LogPiece(events: try reader.read(index), isMore: isMore) } catch { throw .unread(error) }
+                    do throws(JournalReadProblem) { return LogChunk(events: try reader.read(index), isMore: isMore) } catch { throw .unread(error) }
                 }
             }, take: { frame, _ in take(frame) }, failed: failed)
     }

@@ -37,7 +37,7 @@ struct CleanUp {
         if let left { throw Failure(left) }
         for sql in statements(plain) {
             _ = plain.run(sql)
-            do throws(NoReply) { _ = try node.run(sql) } catch { throw Failure("no answer to \(sql): \(error.words)") }
+            do throws(NoReply) { _ = try node.run(sql) } catch { throw Failure("no answer to \(sql): \(error.explanation)") }
         }
     }
 

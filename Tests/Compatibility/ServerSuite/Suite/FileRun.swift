@@ -31,7 +31,7 @@ final class FileRun {
     func begin() throws(Failure) {
         for sql in ["DROP DATABASE IF EXISTS test", "CREATE DATABASE test", "USE test"] {
             let (own, other) = (onNode(Array(sql.utf8)), plain.run(sql))
-            guard own.failure == nil, other.failure == nil else { throw Failure("\(name): \(sql): \(own.words); plain: \(other.words)") }
+            guard own.failure == nil, other.failure == nil else { throw Failure("\(name): \(sql): \(own.explanation); plain: \(other.explanation)") }
         }
     }
 
@@ -63,7 +63,7 @@ final class FileRun {
         if own.failure?.code == "1227", Self.runsTexts(statement.text) {
             return .known("within routines and prepared statements clients have the rights of their account alone")
         }
-        findings.append("\(name):\(statement.line): \(statement.text.prefix(300))\n    node:  \(own.words)\n    plain: \(other.words)")
+        findings.append("\(name):\(statement.line): \(statement.text.prefix(300))\n    node:  \(own.explanation)\n    plain: \(other.explanation)")
         return .different
     }
 
@@ -102,7 +102,7 @@ final class FileRun {
         do throws(NoReply) { return try node.run(sql) } catch {
             isBroken = true
             var result = StatementResult()
-            result.failure = StatementResult.Failure(code: "NO-REPLY", message: error.words)
+            result.failure = StatementResult.Failure(code: "NO-REPLY", message: error.explanation)
             return result
         }
     }

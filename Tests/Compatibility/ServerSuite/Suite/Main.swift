@@ -10,12 +10,12 @@ enum Main {
             var command = try SuiteCommand.parseAsRoot()
             try command.run()
         } catch let failure as Failure {
-            printError("suite: \(failure.words)")
+            printError("suite: \(failure.explanation)")
             exit(1)
         } catch {
             let isWanted = SuiteCommand.exitCode(for: error).isSuccess
-            let words = SuiteCommand.fullMessage(for: error)
-            if isWanted { print(words) } else { printError(words) }
+            let explanation = SuiteCommand.fullMessage(for: error)
+            if isWanted { print(explanation) } else { printError(explanation) }
             exit(isWanted ? 0 : 2)
         }
     }

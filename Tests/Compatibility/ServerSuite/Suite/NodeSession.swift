@@ -8,7 +8,9 @@ final class NodeSession {
     private let client: Client
 
     init(_ address: NodeAddress) throws(Failure) {
-        do throws(NoReply) { client = try Client(address, secondsMax: 60) } catch { throw Failure("\(address) can't be reached: \(error.words)") }
+        do throws(NoReply) { client = try Client(address, secondsMax: 60) } catch {
+            throw Failure("\(address) can't be reached: \(error.explanation)")
+        }
     }
 
     func run(_ sql: String) throws(NoReply) -> StatementResult { try run(Array(sql.utf8)) }

@@ -56,7 +56,7 @@ final class Suite {
         var trouble = try cluster.trouble()
         if isBroken, trouble == nil { trouble = "the master gave no answer" }
         do throws(Failure) { try cleanUp.run(try plain.connectAsAdministrator(), try NodeSession(cluster.master.address)) } catch {
-            trouble = trouble ?? error.words
+            trouble = trouble ?? error.explanation
         }
         // What one file broke is no fault of the next.
         if trouble != nil { try replaceCluster() }

@@ -39,7 +39,7 @@ package struct StatementResult: Equatable, Sendable {
     }
 
     /// In one line, cut short.
-    package var words: String {
+    package var explanation: String {
         if let failure { return "\(failure.code) \(failure.message.prefix(160))" }
         let parts = parts.map { part in
             guard let rows = part.rows else { return "OK affected=\(part.affected) warnings=\(part.warnings)" }

@@ -30,7 +30,7 @@ private let preparingMsMax = 15_000
 extension Blow {
     /// Tries again until it succeeds: the round before may have left a moment's trouble.
     func insist(_ what: String, _ trouble: () -> String?) throws(Failure) {
-        if let words = try wait(milliseconds: preparingMsMax, until: trouble) { throw Failure("\(what): \(words)") }
+        if let explanation = try wait(milliseconds: preparingMsMax, until: trouble) { throw Failure("\(what): \(explanation)") }
     }
 }
 

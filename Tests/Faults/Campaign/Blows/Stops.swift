@@ -51,7 +51,7 @@ struct Freeze: Blow {
                 begun = client
                 return nil
             } catch {
-                return error.words
+                return error.explanation
             }
         }
         client = begun
@@ -64,9 +64,10 @@ struct Freeze: Blow {
 
     mutating func last(milliseconds: Int) throws(Failure) {
         let struckMs = Clock.nowMs
-        if client != nil, let words = try wait(milliseconds: Self.lockedMsMax, until: { [master] in lockWords(of: master) }) {
+        if client != nil, let explanation = try wait(milliseconds: Self.lockedMsMax, until: { [master] in lockWords(of: master) }) {
             violation = Violation(
-                .harm, nil, "\(Self.lockedMsMax) ms after node \(node.number) froze, a row that its client had changed is locked still: \(words)")
+                .harm, nil,
+                "\(Self.lockedMsMax) ms after node \(node.number) froze, a row that its client had changed is locked still: \(explanation)")
         }
         try hold(milliseconds: milliseconds - (Clock.nowMs - struckMs))
     }
@@ -75,7 +76,7 @@ struct Freeze: Blow {
         do throws(NoReply) {
             return try Client(master.address).run("UPDATE campaign.held SET n = n + 1").error.map { "\($0.code) \($0.message)" }
         } catch {
-            return error.words
+            return error.explanation
         }
     }
 
@@ -88,6 +89,6 @@ struct Freeze: Blow {
     func harm() -> Violation? {
         guard violation == nil, let client, let reply = try? client.run("COMMIT"), reply.error == nil else { return violation }
         return Violation(
-            .harm, nil, "node \(node.number) says of a transaction that was undone while it was frozen that it is committed: \(reply.words)")
+            .harm, nil, "node \(node.number) says of a transaction that was undone while it was frozen that it is committed: \(reply.explanation)")
     }
 }

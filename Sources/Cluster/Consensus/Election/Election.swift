@@ -1,0 +1,171 @@
+package import ClusterModel
+
+/// Elects at most one leader per epoch: Raft's election with pre-vote, leader stickiness and check-quorum.
+///
+///     follower ──due──► pre-candidate ──majority──► candidate ──majority──► leader
+///        ▲ ◄── a leader heard, a later epoch seen ──┴─────────────┘             │
+///        └──────────────── a later epoch, majority silent, resigned ────────────┘
+///
+/// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist` before the next
+/// action. The "failover rules" that comments in this target cite by number are listed in Docs/Failover.md.
+package struct Election: Sendable {
+    package enum Action: Equatable, Sendable {
+        /// Write the state durably before performing any later action.
+        case persist(HardState)
+        case send(ElectionMessage, to: NodeID)
+        /// This node won the election: begin a `Takeover`.
+        case lead(Epoch)
+        /// This node is a follower. `leader` is nil if no leader is known.
+        case follow(leader: NodeID?, Epoch)
+        /// This node is no longer the leader: stop acknowledging writes and serving clients.
+        case stopLeading(Epoch, StepDownReason)
+    }
+
+    /// A round of voting in progress.
+    struct Round: Equatable, Sendable {
+        let configuration: Configuration
+        var votes: Set<NodeID>
+
+        var isWon: Bool { configuration.isMajority(votes) }
+    }
+
+    enum Stage: Equatable, Sendable {
+        case follower(leader: NodeID?)
+        case preCandidate(Round)
+        case candidate(Round)
+        case leader(LeaderContact)
+    }
+
+    let own: NodeID
+    package let electionTimeoutMs: Int
+    package internal(set) var hardState: HardState
+    var stage = Stage.follower(leader: nil)
+    /// The time of the last contact from a leader; nil if there was none or the leader is gone.
+    var heardLeaderMs: Int?
+    /// The deadline for the next call to `ticked` while this node is not the leader.
+    package internal(set) var dueMs: Int
+    /// Whether this node has already delayed its campaign in favor of other nodes since the last contact from a leader.
+    var hasDeferredCampaign = false
+    var random: SplitMix64
+
+    /// - Parameters:
+    ///   - hardState: The state read from disk.
+    ///   - electionTimeoutMs: How long a leader may be silent. At least 8, and several times the heartbeat interval.
+    ///   - seed: Must differ between nodes.
+    package init(own: NodeID, hardState: HardState, electionTimeoutMs: Int, seed: UInt64, nowMs: Int) {
+        precondition(electionTimeoutMs >= 8)
+        self.own = own
+        self.hardState = hardState
+        self.electionTimeoutMs = electionTimeoutMs
+        random = SplitMix64(seed: seed)
+        dueMs = nowMs
+        wait(nowMs)
+    }
+
+    package var epoch: Epoch { hardState.epoch }
+
+    package var isLeader: Bool {
+        if case .leader = stage { true } else { false }
+    }
+
+    /// The nodes that voted for this candidate in its current epoch. They no longer accept anything from an earlier leader.
+    package var votes: Set<NodeID> {
+        if case .candidate(let round) = stage { round.votes } else { [] }
+    }
+
+    /// The current leader, which may be this node.
+    package var leader: NodeID? {
+        switch stage {
+        case .follower(let leader): leader
+        case .preCandidate, .candidate: nil
+        case .leader: own
+        }
+    }
+
+    /// Advances time. Call this at `dueMs`, and at the heartbeat interval while this node is the leader.
+    package mutating func ticked(nowMs: Int, standing: VoterState) -> [Action] {
+        if case .leader(var contact) = stage {
+            // Failover Rule 5: a leader steps down when no majority has responded for an election timeout.
+            let lost = contact.isLost(standing.configuration, timeoutMs: electionTimeoutMs, nowMs: nowMs)
+            stage = .leader(contact)
+            return lost ? stopLeading(.quorumLost, nowMs: nowMs) : []
+        }
+        let alone = standing.configuration.voters == [own]
+        guard nowMs >= dueMs || alone else { return [] }
+        guard standing.mayCampaign(own) else {
+            wait(nowMs)
+            return forgetLeader()
+        }
+        if standing.campaignsLast, !hasDeferredCampaign, !alone {
+            // Every node detects a silent leader within two timeouts, so after one more all others have had a chance to campaign.
+            (hasDeferredCampaign, dueMs) = (true, nowMs + electionTimeoutMs)
+            return forgetLeader()
+        }
+        return campaign(alone ? .vote : .preVote, nowMs: nowMs, standing: standing)
+    }
+
+    /// A heartbeat or other data arrived from a leader. A leader of an earlier epoch is ignored; the caller should send it the current
+    /// epoch.
+    package mutating func heardLeader(_ id: NodeID, epoch: Epoch, nowMs: Int) -> [Action] {
+        guard epoch >= self.epoch else { return [] }
+        var actions = epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : []
+        if case .leader = stage { return id == own ? [] : stopLeading(.otherLeader(id), nowMs: nowMs) }
+        if leader != id { actions.append(.follow(leader: id, epoch)) }
+        stage = .follower(leader: id)
+        heardLeaderMs = nowMs
+        hasDeferredCampaign = false
+        wait(nowMs)
+        return actions
+    }
+
+    /// The link to the leader broke, or the leader announced that it is stopping. Schedules an election after a short random delay.
+    package mutating func leaderGone(_ id: NodeID, nowMs: Int) -> [Action] {
+        guard stage == .follower(leader: id) else { return [] }
+        heardLeaderMs = nil
+        dueMs = nowMs + random.number(in: 0..<electionTimeoutMs / 8)
+        return forgetLeader()
+    }
+
+    /// A follower acknowledged, in this epoch, the heartbeat that was sent to it at `sentMs`.
+    package mutating func heard(from follower: NodeID, sentMs: Int) {
+        guard case .leader(var contact) = stage else { return }
+        contact.answered(by: follower, sentMs: sentMs)
+        stage = .leader(contact)
+    }
+
+    /// A message carried this epoch. Adopts the epoch if it is later than the current one.
+    package mutating func saw(_ epoch: Epoch, nowMs: Int) -> [Action] { epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : [] }
+
+    /// Steps down voluntarily, and lets the other nodes campaign first in the next election.
+    package mutating func resign(_ why: StepDownReason, nowMs: Int) -> [Action] {
+        guard isLeader else { return [] }
+        let actions = stopLeading(why, nowMs: nowMs)
+        dueMs += electionTimeoutMs
+        return actions
+    }
+
+    /// Starts a leadership transfer to `target`. This node remains the leader unless and until `target` is elected.
+    package func handOver(to target: NodeID) -> [Action] {
+        isLeader && target != own ? [.send(.timeoutNow(epoch), to: target)] : []
+    }
+
+    /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster without elections.
+    package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: own, sinceMs: nowMs, voters: [own])) }
+
+    /// Campaigns immediately at an operator's request, even if there is a leader.
+    package mutating func stand(nowMs: Int, standing: VoterState) -> [Action] {
+        isLeader ? [] : campaign(.handOver, nowMs: nowMs, standing: standing)
+    }
+
+    /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes have are lost.
+    package mutating func leadByForce(nowMs: Int) -> [Action] {
+        hardState = HardState(epoch: epoch.next, votedFor: own)
+        return [.persist(hardState)] + lead(nowMs: nowMs)
+    }
+
+    /// The leader asked this node to campaign immediately.
+    package mutating func timeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
+        guard epoch == self.epoch, leader == from, from != own, standing.mayCampaign(own) else { return [] }
+        return campaign(.handOver, nowMs: nowMs, standing: standing)
+    }
+}

@@ -1,0 +1,39 @@
+package import ClusterModel
+
+/// The state of a node that matters to an election, captured at the time of an event.
+package struct VoterState: Equatable, Sendable {
+    /// The last entry of the node's log, which consists of its database and its journal.
+    package let logEnd: LogEnd
+    /// The last entry that the node ever acknowledged. The log ends earlier only if the disk lost data. Votes use the acknowledged
+    /// position, because that is the one that a leader counted.
+    package let acknowledged: LogEnd
+    package let configuration: Configuration
+    /// Whether the node could serve: its private database is running, failover is automatic, and no rebuild is active. It votes either way.
+    package let isElectable: Bool
+    /// The database cannot currently apply the whole log, so the node campaigns only if no other is elected. It may be the only node with
+    /// the complete log, which it can still send to the others.
+    package let campaignsLast: Bool
+    /// On a witness, the nodes that it may vote for regardless of their logs. Nil on a data node.
+    package let trusted: [NodeID]?
+
+    package init(
+        logEnd: LogEnd, acknowledged: LogEnd = .start, configuration: Configuration, isElectable: Bool, campaignsLast: Bool = false,
+        trusted: [NodeID]? = nil
+    ) {
+        self.trusted = trusted
+        self.logEnd = logEnd
+        self.acknowledged = acknowledged
+        self.configuration = configuration
+        self.isElectable = isElectable
+        self.campaignsLast = campaignsLast
+    }
+
+    /// Whether the log has lost entries that the node once acknowledged.
+    package var isShort: Bool { logEnd < acknowledged }
+
+    /// Failover Rule 1: the minimum log end that a candidate needs for this node's vote. A node that lost entries votes as if it had them.
+    package var logEndMinForVote: LogEnd { max(logEnd, acknowledged) }
+
+    /// Learners, witnesses and nodes whose log lost acknowledged entries never campaign.
+    package func mayCampaign(_ own: NodeID) -> Bool { isElectable && !isShort && configuration.member(own)?.kind == .voter }
+}

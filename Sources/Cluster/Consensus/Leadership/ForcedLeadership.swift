@@ -1,0 +1,32 @@
+package import ClusterModel
+
+/// Detects split brain after a forced promotion: the excluded nodes may only be partitioned off, and may have a master of their own.
+///
+/// Their acknowledged writes are on a majority, while this node's are on no other node. So this node steps down once it has seen their
+/// master serve for a while.
+package struct ForcedLeadership {
+    /// Another node that claims to be the leader, with the times of its first and latest claim.
+    private var rival: (id: NodeID, sinceMs: Int, lastMs: Int)?
+
+    package init() {}
+
+    /// An excluded node reported that it is the leader. Returns true if this node must step down.
+    ///
+    /// A master that was frozen makes the same claim until it notices that it has no followers, which takes an election timeout.
+    package mutating func saw(_ id: NodeID, electionTimeoutMs: Int, nowMs: Int) -> Bool {
+        let isSame = rival.map { $0.id == id && nowMs - $0.lastMs <= 2 * max(1000, electionTimeoutMs) } ?? false
+        let sinceMs = isSame ? rival?.sinceMs ?? nowMs : nowMs
+        rival = (id, sinceMs, nowMs)
+        return nowMs - sinceMs >= 3 * electionTimeoutMs
+    }
+}
+
+extension MemberList {
+    /// Whether the master was promoted by force and the unreachable excluded nodes outnumber the voters. Those nodes may still be running,
+    /// in which case they take precedence.
+    /// - Parameter connected: The nodes that follow the master.
+    package func isOutnumbered(_ connected: Set<NodeID>) -> Bool {
+        guard isForced else { return false }
+        return configuration.members.count { $0.kind == .learner && !connected.contains($0.id) } > configuration.voters.count
+    }
+}

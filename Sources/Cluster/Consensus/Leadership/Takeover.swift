@@ -1,0 +1,84 @@
+package import ClusterModel
+
+/// The phases that a node goes through between winning an election and serving clients.
+///
+///     shipping ──marker committed──► applying ──applied──► opening ──opened──► serving
+///        └──────────┴─ lost, failed: it follows again ───────┴─ lost, failed: the database restarts as a slave
+package struct Takeover: Equatable, Sendable {
+    package enum Phase: Equatable, Sendable {
+        /// The journal's tail and the epoch marker are being replicated to a quorum.
+        case shipping
+        /// The database is applying the tail and the marker.
+        case applying
+        /// SQL statements are restoring full durability, enabling the commit gate and turning off read-only mode.
+        case opening
+        case serving
+        case ended
+    }
+
+    package enum Action: Equatable, Sendable {
+        /// Append the epoch marker to the journal.
+        case appendMarker(GTID)
+        /// Let the database apply the journal up to this position.
+        case apply(through: Position)
+        /// Restore full durability, enable the commit gate, set this `server_id`, and allow writes.
+        case open(server: UInt32)
+        /// Start serving clients.
+        case serve
+        /// Give up leadership by calling `Election.resign`.
+        case resign(StepDownReason)
+    }
+
+    package let epoch: Epoch
+    /// The epoch's first entry. Committing it commits all earlier entries.
+    package let marker: GTID
+    package private(set) var phase = Phase.shipping
+
+    /// This node won `epoch`, and its log ends at `logEnd`. Returns nil if the epoch is too large to encode in a `server_id`.
+    package static func begun(_ epoch: Epoch, own: NodeID, logEnd: Position) -> (Takeover, [Action])? {
+        guard let writer = WriterID(epoch: epoch, node: own) else { return nil }
+        let takeover = Takeover(epoch: epoch, marker: GTID(domain: 0, server: writer.server, sequence: logEnd.sequence + 1))
+        // Failover Rule 2: the tail is not applied yet, because another leader may still truncate it.
+        return (takeover, [.appendMarker(takeover.marker)])
+    }
+
+    private init(epoch: Epoch, marker: GTID) {
+        self.epoch = epoch
+        self.marker = marker
+    }
+
+    /// A quorum stores everything up to `position`.
+    package mutating func watermarkMoved(to position: Position) -> [Action] {
+        // Failover Rule 2, and rule 4 for a restarted master: serve no client until a quorum has the whole tail in the new epoch.
+        guard phase == .shipping, position.sequence >= marker.sequence else { return [] }
+        phase = .applying
+        return [.apply(through: Position(marker))]
+    }
+
+    /// The database has applied everything up to `position`.
+    package mutating func applied(to position: Position) -> [Action] {
+        guard phase == .applying, position.sequence >= marker.sequence else { return [] }
+        phase = .opening
+        return [.open(server: marker.server)]
+    }
+
+    /// The database accepts writes, and each commit waits at the commit gate.
+    package mutating func opened() -> [Action] {
+        guard phase == .opening else { return [] }
+        phase = .serving
+        return [.serve]
+    }
+
+    /// Whether the database is still configured as a slave. If it is not and this node steps down, the uncommitted tail of the binlog is
+    /// moved to the journal, and the database restarts as a slave, which rolls that tail back.
+    ///
+    /// Failover Rule 4: waiting commits are rolled back, never released.
+    package var isStillSlave: Bool { phase == .shipping || phase == .applying }
+
+    /// The database crashed, or failed to apply the journal or to open for writes.
+    package mutating func databaseFailed() -> [Action] {
+        guard phase != .ended else { return [] }
+        phase = .ended
+        return [.resign(.databaseFailed)]
+    }
+}

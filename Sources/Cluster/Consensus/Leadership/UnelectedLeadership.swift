@@ -1,0 +1,36 @@
+package import ClusterModel
+
+/// Decides whether a starting node leads without an election: the node that bootstraps a cluster, or the master of one without elections.
+package struct UnelectedLeadership: Equatable, Sendable {
+    /// The node's settings make it the master.
+    package let isBootstrapNode: Bool
+    /// The node was master when it stopped, so its database may contain writes that no other node has.
+    package let wrote: Bool
+    /// The node's persisted election state.
+    package let hardState: HardState
+    /// Other nodes may have received transactions from this node that its own disk has lost.
+    package let mayLackWhatItSent: Bool
+    /// The node's member list disabled elections, but nodes that did not have that list yet may have elected another master.
+    package let othersMayElect: Bool
+    /// The outcome of the node's last writes as master is not known yet.
+    package let isUnsettled: Bool
+
+    package init(isBootstrapNode: Bool, wrote: Bool, hardState: HardState, mayLackWhatItSent: Bool, othersMayElect: Bool, isUnsettled: Bool) {
+        self.isBootstrapNode = isBootstrapNode
+        self.wrote = wrote
+        self.hardState = hardState
+        self.mayLackWhatItSent = mayLackWhatItSent
+        self.othersMayElect = othersMayElect
+        self.isUnsettled = isUnsettled
+    }
+
+    /// Call this again after querying the other members for a later epoch, because the member list may have arrived in the meantime.
+    package func isAllowed(_ own: NodeID, _ configuration: Configuration, _ rules: ElectionRules) -> Bool {
+        // A node that was removed from the cluster, or is not a voter, cannot be its master.
+        guard !configuration.isKnown || configuration.member(own)?.kind == .voter else { return false }
+        // An epoch that this node has seen or voted in, but did not win, belongs to another node.
+        guard hardState.votedFor == own || hardState == .initial else { return false }
+        if wrote { return !rules.elects(configuration) && !mayLackWhatItSent && !othersMayElect }
+        return isBootstrapNode && !isUnsettled && (!configuration.isKnown || configuration.voters == [own])
+    }
+}

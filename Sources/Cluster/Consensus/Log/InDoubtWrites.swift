@@ -1,0 +1,28 @@
+package import ClusterModel
+
+/// The fate of a former master's last writes when its database restarts as a slave.
+package enum InDoubtWrites: Equatable, Sendable {
+    /// The cluster has the writes, or there are none: the database starts unchanged.
+    case kept
+    /// The cluster does not have the writes: the database rolls them back at startup.
+    case takenBack
+    /// The node's log still has the writes, but it is unknown whether a quorum does: the database does not start yet.
+    case undecided
+
+    /// - Parameters:
+    ///   - unsettled: The last write in doubt, or nil if there is none.
+    ///   - history: The node's log, truncated where the new master's log differs.
+    ///   - commitment: The commit position reported by the new master.
+    package init(upTo unsettled: Position?, _ history: LogHistory, _ commitment: CommitLimit) {
+        guard let unsettled else {
+            self = .kept
+            return
+        }
+        guard history.holds(unsettled) else {
+            self = .takenBack
+            return
+        }
+        let isCommitted = if case .upTo(let position) = commitment { unsettled <= position } else { true }
+        self = isCommitted ? .kept : .undecided
+    }
+}

@@ -1,0 +1,24 @@
+package import ClusterModel
+
+/// Decides when a log that lost acknowledged entries counts as complete again, even if it stays shorter because no node has those entries.
+package struct LostTailRecovery: Equatable, Sendable {
+    /// The end of the leader's log as first reported over the current link.
+    private var goal: Position?
+
+    package init() {}
+
+    package mutating func linkEnded() { goal = nil }
+
+    /// Call this when a leader reports over a link whose logs were matched, or when the local log grows. Returns true once the node is no
+    /// longer accountable for anything beyond its current log.
+    ///
+    /// - Parameters:
+    ///   - leaderEnd: The end of the leader's log, as last reported.
+    ///   - durable: The durable end of this node's log.
+    package mutating func isSettled(leaderEnd: Position, epoch: Epoch, durable: Position) -> Bool {
+        let goal = goal ?? leaderEnd
+        self.goal = goal
+        // A log with an entry from the leader's own epoch contains everything that earlier leaders committed.
+        return durable >= goal && (epoch == .first || durable.gtid?.epoch == epoch)
+    }
+}

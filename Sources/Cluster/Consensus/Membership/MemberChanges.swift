@@ -1,0 +1,207 @@
+package import ClusterModel
+
+/// The master's membership state machine: it bootstraps the member list, and admits, promotes and removes nodes.
+///
+///     begun() ── bootstrap, or an elected leader's restamping ──► admit, promote, remove, in any order
+///
+/// No instance exists until the list contains the master itself, so no node can be admitted before the cluster is bootstrapped.
+///
+/// A node votes according to the list that it has, even an old one. So after a change that disables elections, the master still waits for a
+/// majority until every voter of the old list has stored the new one. `othersMayElect` tracks this, and is persisted on the master.
+package struct MemberChanges: Sendable {
+    package enum Action: Equatable, Sendable {
+        /// Persist the list on the master before any other action and before responding. If that fails, nothing has changed.
+        case install(MemberList)
+        /// Distribute the list to all members, and to the components of this node that count quorums.
+        case spread
+        /// Before the change continues, require `copies` of these voters to store each write.
+        case count(voters: Set<NodeID>, copies: Int)
+    }
+
+    /// The master's view of the cluster, against which a change is checked.
+    package struct Facts: Sendable {
+        package let rules: ElectionRules
+        package let quorum: QuorumTracker
+        /// The durable end of the master's log.
+        package let logEnd: Position
+        /// The nodes that currently follow the master.
+        package let present: Set<NodeID>
+
+        package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>) {
+            self.rules = rules
+            self.quorum = quorum
+            self.logEnd = logEnd
+            self.present = present
+        }
+    }
+
+    private let own: Member
+    private let epoch: Epoch
+    package private(set) var list: MemberList
+    /// Sequences the changes in a cluster with automatic elections; nil in a cluster without them.
+    private var reconfiguration: Reconfiguration?
+    /// The nodes that are known to have stored the current list.
+    package private(set) var installedBy: Set<NodeID> = []
+    /// The list disabled elections, and some voters may not have it yet. The master must persist this flag before the list.
+    package private(set) var othersMayElect: Bool
+
+    /// This node became leader of `epoch` and now owns the list.
+    ///
+    /// - Parameters:
+    ///   - own: This node's current identity and address. Its kind is taken from the list.
+    ///   - marker: The epoch's first entry. Ignored in a cluster without elections.
+    ///   - othersMayElect: The persisted value of the flag.
+    package static func begun(
+        own: Member, epoch: Epoch, list: MemberList, rules: ElectionRules, marker: Position, othersMayElect: Bool = false
+    ) -> (MemberChanges, [Action]) {
+        let known = list.configuration.member(own.id)
+        precondition(!list.configuration.isKnown || known?.uuid == own.uuid, "a master is in its member list, or bootstraps it")
+        let elects = rules.elects(list.configuration)
+        if known != nil, elects || othersMayElect {
+            // The master's address may have changed, too.
+            let members = list.configuration.members.map {
+                $0.id == own.id ? Member(id: own.id, uuid: own.uuid, address: own.address, kind: $0.kind) : $0
+            }
+            let moved = list.with(Configuration(stamp: list.configuration.stamp, members: members))
+            var new = MemberChanges(own: own, epoch: epoch, list: moved)
+            new.othersMayElect = !elects
+            let actions = new.beginReconfiguring(moved, marker: marker)
+            return (new, actions)
+        }
+        // The first master is the cluster's first member. Only the master itself can record a change of its address.
+        let now = Member(id: own.id, uuid: own.uuid, address: own.address, kind: known?.kind ?? .voter)
+        var new = MemberChanges(own: now, epoch: epoch, list: list)
+        if now == known { return (new, []) }
+        new.put(list.with(new.next(list.configuration.members.filter { $0.id != now.id } + [now])))
+        return (new, [.install(new.list), .spread])
+    }
+
+    private init(own: Member, epoch: Epoch, list: MemberList) {
+        self.own = own
+        self.epoch = epoch
+        self.list = list
+        othersMayElect = false
+        installedBy = list.configuration.isKnown ? [own.id] : []
+    }
+
+    private mutating func put(_ list: MemberList) {
+        self.list = list
+        installedBy = [own.id]
+        reconfiguration?.installed(by: own.id, list.configuration.stamp)
+    }
+
+    private var configuration: Configuration { list.configuration }
+
+    private func next(_ members: [Member]) -> Configuration {
+        let old = configuration.stamp
+        return Configuration(stamp: ConfigurationStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members)
+    }
+
+    /// Switches to the reconfiguration protocol that automatic elections require.
+    private mutating func beginReconfiguring(_ list: MemberList, marker: Position) -> [Action] {
+        let (new, _) = Reconfiguration.begun(own: own.id, epoch: epoch, marker: marker, configuration: list.configuration)
+        reconfiguration = new
+        put(list.with(new.configuration))
+        return [.install(self.list), .spread]
+    }
+
+    // MARK: Changing
+
+    /// Re-evaluates the settings, which may have changed. Call this before each change, and perform the returned actions.
+    package mutating func reviewed(_ facts: Facts) -> [Action] {
+        let elects = facts.rules.elects(configuration)
+        if elects || installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
+        if !elects, !othersMayElect { reconfiguration = nil }
+        return elects && reconfiguration == nil ? beginReconfiguring(list, marker: facts.logEnd) : []
+    }
+
+    /// Returns the number of nodes that must store a write in a cluster without a witness.
+    package func copies(_ rules: ElectionRules) -> Int {
+        let holders = configuration.holders.count
+        let copies = rules.copies(holders)
+        // Any node that the others may elect must have the write.
+        return othersMayElect ? max(copies, holders / 2 + 1) : copies
+    }
+
+    /// Admits a joining node and returns its member entry. Respond to the node only after performing the actions.
+    package mutating func admit(_ applicant: JoinRequest, _ facts: Facts) throws(MembershipRefusal) -> (Member, [Action]) {
+        let member = try list.admission(applicant, by: own)
+        guard configuration.member(member.id) != member else { return (member, []) }
+        if member.kind == .witness, configuration.witness == nil { try checkWitness() }
+        return (member, try change(to: configuration.members.filter { $0.id != member.id } + [member], list.removed, facts))
+    }
+
+    /// Whether an admitted node may be sent its ID now; otherwise it has to retry. A later master that does not have this list would assign
+    /// the same ID to the next new node.
+    package func maySendID(to applicant: JoinRequest) -> Bool {
+        reconfiguration == nil || applicant.wanted != nil || configuration.isMajority(installedBy)
+    }
+
+    /// Whether the current list is committed, so that every future leader has this list or a later one.
+    package var isSettled: Bool { reconfiguration == nil || configuration.isMajority(installedBy) }
+
+    /// A witness joins last, when the data nodes are voters and know of each other.
+    private func checkWitness() throws(MembershipRefusal) {
+        let holders = configuration.holders.count
+        guard holders > 0, holders % 2 == 0 else { throw .witnessNeedsEven(holders: holders) }
+        guard configuration.isMajority(installedBy) else { throw .notYet(.notInstalled) }
+    }
+
+    /// Removes a node permanently.
+    package mutating func remove(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> (Member, [Action]) {
+        guard id != own.id, let member = configuration.member(id) else { throw .unknownNode(id) }
+        // Without a reachable majority, no further write or membership change would be possible.
+        if reconfiguration != nil, member.kind == .voter {
+            let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
+            let here = facts.present.union([own.id])
+            guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
+        }
+        let gone = MemberList.Removed(uuid: member.uuid, id: id, address: member.address.description)
+        return (member, try change(to: configuration.members.filter { $0.id != id }, list.removed + [gone], facts))
+    }
+
+    /// Promotes a learner that has caught up to voter. If this returns a `count` action, perform it and call this method again.
+    package mutating func promote(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> [Action] {
+        guard let member = configuration.member(id), member.kind == .learner else { return [] }
+        let voters = Set(configuration.holders + [id])
+        let copies = facts.rules.copies(voters.count)
+        // A new voter must have every acknowledged write, so first stop acknowledging writes that only the master stores.
+        if configuration.witness == nil, facts.quorum.copies < 2, copies > 1 { return [.count(voters: voters, copies: copies)] }
+        guard facts.quorum.position(of: id) >= facts.quorum.watermark else { throw .notYet(.learnerBehind(id)) }
+        return try change(to: configuration.members.map { $0.id == id ? $0.becoming(.voter) : $0 }, list.removed, facts)
+    }
+
+    private mutating func change(
+        to members: [Member], _ removed: [MemberList.Removed], _ facts: Facts
+    ) throws(MembershipRefusal) -> [Action] {
+        let isForced = list.isForced && !installedBy.isSuperset(of: members.map(\.id))
+        guard var reconfiguration else {
+            let next = next(members)
+            if configuration.witness != nil, next.holders != configuration.holders { throw .notYet(.witnessCounts) }
+            let list = MemberList(next, removed: removed, isForced: isForced)
+            if facts.rules.elects(next) { return beginReconfiguring(list, marker: facts.logEnd) }
+            put(list)
+            return [.install(self.list), .spread]
+        }
+        do throws(Reconfiguration.Refusal) {
+            _ = try reconfiguration.propose(members, quorum: facts.quorum, logEnd: facts.logEnd)
+        } catch {
+            throw .notYet(error)
+        }
+        self.reconfiguration = reconfiguration
+        othersMayElect = !facts.rules.elects(reconfiguration.configuration)
+        put(MemberList(reconfiguration.configuration, removed: removed, isForced: isForced))
+        return [.install(list), .spread]
+    }
+
+    /// The earlier lists included a witness, which votes for no node that still has one of them. This must be persisted before the next
+    /// change.
+    package mutating func oldListsCannotElect() { othersMayElect = false }
+
+    /// A node has stored the list with this stamp.
+    package mutating func installed(by id: NodeID, _ stamp: ConfigurationStamp) {
+        reconfiguration?.installed(by: id, stamp)
+        if stamp == configuration.stamp { installedBy.formUnion([id, own.id]) }
+        if installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
+    }
+}

@@ -1,0 +1,117 @@
+package import ClusterModel
+
+/// The current and removed members of the cluster. Each node stores the list on disk, and only the master changes it.
+package struct MemberList: Hashable, Sendable {
+    /// A node that cannot rejoin. Its ID is never reused.
+    package struct Removed: Hashable, Sendable {
+        package let uuid: String
+        package let id: NodeID
+        package let address: String
+
+        package init(uuid: String, id: NodeID, address: String) {
+            self.uuid = uuid
+            self.id = id
+            self.address = address
+        }
+    }
+
+    package let configuration: Configuration
+    package let removed: [Removed]
+    /// An operator forced a promotion without some members, which may have a master of their own. Stays set until all members have the
+    /// list.
+    package let isForced: Bool
+
+    package init(_ configuration: Configuration, removed: [Removed] = [], isForced: Bool = false) {
+        self.configuration = configuration
+        self.removed = removed
+        self.isForced = isForced
+    }
+
+    /// The list of a node that does not know its cluster yet.
+    package static let unknown = MemberList(.unknown)
+
+    package func with(_ configuration: Configuration, isForced: Bool? = nil) -> MemberList {
+        MemberList(configuration, removed: removed, isForced: isForced ?? self.isForced)
+    }
+
+    /// Whether the list contains this exact node, with the same ID and the same data directory UUID.
+    package func holds(_ member: Member) -> Bool { configuration.member(member.id)?.uuid == member.uuid }
+
+    /// Whether node `own` accepts a peer that claims to be node `id`. Rejects a peer that uses this node's ID, or a member's with another
+    /// UUID.
+    package func hears(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
+        id != own && configuration.member(id).map { $0.uuid == uuid } ?? !configuration.isKnown
+    }
+}
+
+/// The values that tie a node to its entry in the member list.
+package struct NodeIdentity: Hashable, Sendable {
+    /// Nil until a master assigns an ID.
+    package let id: NodeID?
+    /// The UUID of the node's data directory.
+    package let uuid: String
+    package let isWitness: Bool
+
+    package init(id: NodeID?, uuid: String, isWitness: Bool) {
+        self.id = id
+        self.uuid = uuid
+        self.isWitness = isWitness
+    }
+}
+
+/// The reason that a member list is invalid, or does not belong to this node's cluster.
+///
+/// Votes and copies are counted by node ID, which is safe only if each ID denotes the same data directory on every node. So every list is
+/// validated when it is read from disk or received from another node.
+package enum MemberListError: Error, Equatable, Sendable {
+    case duplicateID(NodeID)
+    case duplicateUUID(NodeID, NodeID)
+    /// A member has no valid ID. The value 255 denotes a node without an ID.
+    case noID(String)
+    /// The list has members, but none is a voting data node.
+    case noVoter
+    case twoWitnesses(NodeID, NodeID)
+    /// A member's UUID or ID is also listed as removed.
+    case removedAndMember(NodeID)
+    /// This node's ID belongs to a different data directory.
+    case ownIDOfAnother(NodeID, uuid: String, address: String)
+    /// This node's data directory is listed under a different ID.
+    case ownUnderOtherID(NodeID, own: NodeID?)
+    /// This node is listed neither as a member nor as removed.
+    case ownMissing
+    /// This node is a witness but is listed as a data node, or the reverse.
+    case ownOfOtherKind(NodeID, listedAsWitness: Bool)
+}
+
+extension MemberList {
+    /// The list's first internal inconsistency, or nil if there is none.
+    package var fault: MemberListError? {
+        let members = configuration.members
+        for (index, member) in members.enumerated() {
+            guard member.id <= .max else { return .noID(member.uuid) }
+            for other in members[..<index] {
+                if other.id == member.id { return .duplicateID(member.id) }
+                if other.uuid == member.uuid { return .duplicateUUID(other.id, member.id) }
+            }
+            if removed.contains(where: { $0.id == member.id || $0.uuid == member.uuid }) { return .removedAndMember(member.id) }
+        }
+        let witnesses = members.filter { $0.kind == .witness }
+        if witnesses.count > 1 { return .twoWitnesses(witnesses[0].id, witnesses[1].id) }
+        return configuration.isKnown && configuration.holders.isEmpty ? .noVoter : nil
+    }
+
+    /// Returns the reason that the list is invalid for this node, or nil if it is valid.
+    package func fault(for own: NodeIdentity) -> MemberListError? {
+        if let fault { return fault }
+        guard configuration.isKnown else { return nil }
+        if let id = own.id, let other = configuration.member(id), other.uuid != own.uuid {
+            return .ownIDOfAnother(id, uuid: other.uuid, address: other.address.description)
+        }
+        guard let listed = configuration.members.first(where: { $0.uuid == own.uuid }) else {
+            return removed.contains { $0.uuid == own.uuid } ? nil : .ownMissing
+        }
+        guard listed.id == own.id else { return .ownUnderOtherID(listed.id, own: own.id) }
+        let listedAsWitness = listed.kind == .witness
+        return listedAsWitness == own.isWitness ? nil : .ownOfOtherKind(listed.id, listedAsWitness: listedAsWitness)
+    }
+}

@@ -1,0 +1,54 @@
+import DequeModule
+package import EventLoop
+import NodeConfig
+package import NodeCore
+import Replication
+
+/// Flow control for a slave's link: limits the log bytes in flight, so that urgent frames such as heartbeats are not delayed.
+@LoopActor package final class LogFlowControl {
+    private let channel: Channel
+    private var window: FlowControlWindow
+    /// The frames that are not fully sent yet. The producer stops as soon as there is one.
+    private var waiting: Deque<PendingEventsFrame> = []
+    private var isSending = false
+
+    package init(_ context: NodeContext, _ channel: Channel) {
+        self.channel = channel
+        // Five heartbeats are sent per election timeout, and their responses must arrive before it expires.
+        window = FlowControlWindow(goalMs: context.settings.failover.electionTimeoutMs / 5, bytesMax: context.settings.replication.sendBufferBytes)
+    }
+
+    /// Whether the producer must stop writing until the slave acknowledges more bytes through `taken`.
+    package var isFull: Bool { !waiting.isEmpty }
+
+    package func write(_ frame: [UInt8]) {
+        let next = PendingEventsFrame(frame)
+        guard !next.isSent else { return }
+        waiting.append(next)
+        send()
+    }
+
+    private func send() {
+        // A write can re-enter this function if the kernel accepts all the bytes at once.
+        guard !isSending else { return }
+        isSending = true
+        defer { isSending = false }
+        while let next = waiting.first, channel.isOpen, !channel.isFull {
+            let bytes = next.nextBytes(upTo: window.pieceBytes)
+            guard window.admits(bytes) else { return }
+            window.sent(bytes, nowMs: EventLoop.nowMs())
+            channel.write { waiting[0].takeNext(bytes, into: &$0) }
+            if waiting[0].isSent { waiting.removeFirst() }
+        }
+    }
+
+    /// Records the total bytes that the slave has consumed. Returns false if that total is impossible.
+    package func taken(_ total: UInt64) -> Bool { window.taken(upTo: total, nowMs: EventLoop.nowMs()) }
+
+    /// Sends the queued frames if there is room. Returns true if the flow was full and no longer is.
+    package func goOn() -> Bool {
+        guard isFull, !isSending else { return false }
+        send()
+        return !isFull
+    }
+}

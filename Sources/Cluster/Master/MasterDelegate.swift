@@ -1,0 +1,43 @@
+package import ClusterModel
+package import Consensus
+package import EventLoop
+package import NodeCore
+package import PeerTransport
+package import Snapshots
+package import SystemIO
+
+/// The services and callbacks that the master role needs from its node.
+@LoopActor package protocol MasterDelegate: AnyObject {
+    var context: NodeContext { get }
+    var elections: ElectionDriver { get }
+    var snapshots: SnapshotServer { get }
+    /// Limits the links whose peer has not authenticated yet.
+    var unauthenticated: PreAuthConnectionLimiter { get }
+    /// The store for the outcomes of transactions with IDs.
+    var transactionIDs: any TransactionIDKeeper { get }
+    /// The reason client statements cannot run now, or nil if they can.
+    var notReady: ReplyError? { get }
+    /// The cluster's problem as `health` reports it, or nil if the cluster is healthy.
+    var clusterProblem: String? { get }
+    /// This node's own problems, whatever its role; nil if it has none.
+    var localProblem: String? { get }
+    /// The suffix of a write refusal that says whether reads still work.
+    var readAvailabilityHint: String { get }
+    /// The `server_id` under which the database logs its writes.
+    var serverID: UInt32 { get }
+    func isLeading(as master: MasterRole) -> Bool
+    /// Called when the database has been opened for writes.
+    func becameMaster()
+    /// Called when the master cannot store its member list. It must not lead without one.
+    func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem)
+    /// Stores a member list that this master created.
+    func keep(_ list: MemberList) throws(SystemError)
+    /// Ends the sessions that the given slave forwarded for its clients.
+    func slaveFellSilent(_ id: NodeID)
+    /// Replicates the MEMORY tables again, because a slave's database restarted and its copies are empty.
+    func replicateMemoryTables()
+    /// Checks whether the database can still do a master's work.
+    func checkMasterFitness()
+    /// Steps down in favor of `rival`, which the other members follow as their master.
+    func giveWay(to rival: NodeID)
+}

@@ -1,0 +1,63 @@
+package import ClusterModel
+package import Consensus
+import EventLoop
+import NodeCore
+import Replication
+
+/// Selection of failover candidates.
+extension MasterRole {
+    /// The most up-to-date voter among the slaves that report a healthy state.
+    package var bestCandidate: Member? {
+        // A slave that lacks part of the log this elected node must ship would depose it without being able to replace it.
+        let least = takeover.map { Position($0.marker) } ?? .start
+        let able = slaves.filter { $0.isMatched && $0.ack.state.isReplicating && $0.ack.received >= least }
+        let members = able.compactMap { slave in
+            slave.member.flatMap { membershipDriver.configuration.member($0.id) }.flatMap { $0.kind == .voter ? ($0, slave.ack) : nil }
+        }
+        return members.max { ($0.1.received, $0.1.applied) < ($1.1.received, $1.1.applied) }?.0
+    }
+
+    /// Returns the reason that slave's database cannot apply the log, or nil if it reported none.
+    package func applyTrouble(of id: NodeID) -> String? { slaves.first { $0.member?.id == id }?.applyTrouble }
+
+    func applyTroubleHint(_ id: NodeID) -> String {
+        applyTrouble(of: id).map { " (\($0); its .status shows the remedy)" } ?? ""
+    }
+
+    /// Returns the switchover target: the node `id`, or the most up-to-date slave if `id` is nil.
+    package func successor(_ id: NodeID?) throws(ReplyError) -> Member {
+        let able = slaves.filter { $0.isMatched && membershipDriver.configuration.member($0.member?.id ?? context.id)?.kind == .voter }
+        if id == context.id { throw ReplyError(.badRequest, "node \(context.id) is master already") }
+        if let id {
+            guard let found = membershipDriver.configuration.member(id), id != context.id else {
+                throw ReplyError(.unknownNode, "no node \(id) that could be master; .nodes lists the slaves")
+            }
+            guard found.kind == .voter, able.contains(where: { $0.member?.id == id }) else {
+                throw ReplyError(.notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
+            }
+            if let trouble = applyTrouble(of: id) { throw Self.unfit(id, trouble) }
+            return found
+        }
+        let stuck = able.first { $0.applyTrouble != nil }
+        let best = able.filter { $0.applyTrouble == nil }.max { ($0.ack.received, $0.ack.applied) < ($1.ack.received, $1.ack.applied) }
+        guard let best = best?.member.flatMap({ membershipDriver.configuration.member($0.id) }) else {
+            let why = stuck.flatMap { slave in slave.applyTrouble.map { "; node \(slave.member?.id ?? context.id) is apply-failed: \($0)" } } ?? ""
+            throw ReplyError(.notReady, "no slave could be master now: none votes, is streaming and can apply\(why)")
+        }
+        return best
+    }
+
+    package static func unfit(_ id: NodeID, _ trouble: String) -> ReplyError {
+        ReplyError(
+            .notReady,
+            "node \(id) can't be master now, since it is apply-failed: \(trouble). Its .status shows the remedy; "
+                + ".switchover without a node chooses one that can apply"
+        )
+    }
+
+    /// Whether that slave has all of the log on its disk and in its database.
+    package func hasEverything(_ id: NodeID) -> Bool {
+        guard let slave = slaves.first(where: { $0.member?.id == id }), slave.isMatched, isAllKnown else { return false }
+        return slave.ack.received >= logEnd && slave.ack.applied >= logEnd
+    }
+}

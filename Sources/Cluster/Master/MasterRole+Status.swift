@@ -1,0 +1,89 @@
+package import AdminAPI
+package import ClusterModel
+import Consensus
+import EventLoop
+import LocalDatabase
+import NodeCore
+package import Replication
+import ReplicationLog
+import Snapshots
+
+/// Status and health reporting for the master and its members.
+extension MasterRole {
+
+    package func nodes() -> [NodeStatus] {
+        let own = NodeStatus(
+            id: context.id, role: .master, address: context.address, state: takeover?.state ?? (host.notReady == nil ? .serving : .starting),
+            received: position, applied: context.applied.value, lagMs: 0, lastSeenMs: 0)
+        let connected = slaves.compactMap { $0.status(master: position, lag: &lag) }
+        let now = EventLoop.nowMs()
+        let away = membershipDriver.others.filter { member in !connected.contains { $0.id == member.id } }.map {
+            NodeStatus(
+                id: $0.id, role: $0.kind == .witness ? .witness : .slave, address: $0.address.description, state: .away, received: .start,
+                applied: .start, lagMs: nil, lastSeenMs: lastHeardMs[$0.id].map { now - $0 })
+        }
+        return ([own] + connected + away).sorted { $0.id < $1.id }
+    }
+
+    /// The newest protocol version that every member is known to speak. A member that is not connected may run any release.
+    package var clusterVersion: ProtocolVersion {
+        let versions = membershipDriver.others.map { member in slaves.first { $0.member?.id == member.id }?.version ?? .oldest }
+        return (versions + [.newest]).min() ?? .oldest
+    }
+
+    package var statusFields: [StatusField] {
+        var fields = [
+            StatusField("received", position), StatusField("committed", position), StatusField("applied", position),
+            StatusField("replication.acks", acksDescription), StatusField("commits", gate.explanation), StatusField("in_sync", inSync.explanation),
+            StatusField("slaves.connected", slaves.count { !$0.isWitness }),
+        ]
+        for slave in nodes() where slave.role == .slave {
+            let progress = "received=\(slave.received) applied=\(slave.applied) lag_ms=\(slave.lagMs.map(String.init) ?? "-")"
+            fields.append(StatusField("slave.\(slave.id)", "state=\(slave.state) \(progress) address=\(slave.address)"))
+        }
+        let purge = context.replicationLog.purge
+        fields += purge.statusFields
+        let left = dataNodes.filter { (received[$0.id] ?? .start) < purge.first ?? .start }
+        if !left.isEmpty { fields.append(StatusField("binlog.too_short_for", left.map { "\($0.id)" }.joined(separator: ","))) }
+        return fields + host.snapshots.statusFields
+    }
+
+    private var acksDescription: String {
+        let voters = max(1, membershipDriver.configuration.holders.count)
+        if inSync.counted != nil { return "all in sync: the witness knows who that is" }
+        return gate.isWanted ? "\(gate.copies - 1), with the master \(gate.copies) of \(voters) nodes" : "0"
+    }
+
+    package var health: Health {
+        if let problem { return .problem(problem) }
+        let count = nodes().count { $0.role == .slave }
+        return .well("\(count) slave\(count == 1 ? " follows" : "s follow") this master.")
+    }
+
+    private var problem: String? {
+        if let takeover { return takeover.health }
+        if let explanation = gate.blockedMessage { return explanation }
+        let all = nodes().filter { $0.role == .slave }
+        if gate.isQuorumLost { return "This master refuses writes: they must be on \(gate.copies) nodes, and too few are within reach." }
+        if all.isEmpty { return "This master serves alone: no slave has joined yet, so nothing protects its data." }
+        if let witness = nodes().first(where: { $0.role == .witness && $0.state == .away }) {
+            return "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: if a slave fails now, writes wait for it."
+        }
+        let list = all.compactMap { slave -> String? in
+            let who = "node \(slave.id) at \(slave.address)"
+            // A joining slave has not reported its state yet. With a full disk it rejoins repeatedly.
+            guard slave.state.isReplicating else {
+                return "\(who) is \(slave.state)" + applyTroubleHint(slave.id) + remedyHint(slave.id)
+            }
+            return slave.lagMs.flatMap { $0 > NodeStatus.lagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
+        }
+        guard list.isEmpty else { return "This master serves, but \(list.joined(separator: "; "))." }
+        // A problem that all nodes have, such as paused failover, is reported once.
+        let reports = slaves.compactMap { slave in
+            slave.member.flatMap { member in
+                slave.problem.flatMap { $0 == host.localProblem ? nil : "Node \(member.id) at \(member.address) reports: \($0)" }
+            }
+        }
+        return reports.isEmpty ? nil : (["This master serves."] + reports).joined(separator: " ")
+    }
+}

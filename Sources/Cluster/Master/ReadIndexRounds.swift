@@ -1,0 +1,88 @@
+package import ClusterModel
+import Consensus
+package import EventLoop
+import NodeCore
+
+/// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read arrived. Concurrent
+/// reads share one heartbeat.
+@LoopActor package final class ReadIndexRounds: TurnEndWork {
+    private struct Waiter {
+        /// The acknowledged position when the read arrived.
+        let position: Position
+        let dueMs: Int
+        let done: @LoopActor (Result<Position, ReplyError>) -> Void
+    }
+
+    private static let waitersMax = 100_000
+
+    private let loop: EventLoop
+    private let timeoutMs: @LoopActor () -> Int
+    private var isAsked = false
+    private var waiters = ReadIndex<Waiter>()
+    /// The number of the last heartbeat sent.
+    package var round: UInt64 { waiters.heartbeat }
+    private var timer: TimerID?
+    /// Sends every slave a heartbeat with the next round number.
+    var sendHeartbeat: (@LoopActor () -> Void)?
+    /// Returns the position acknowledged so far.
+    package var position: @LoopActor () -> Position = { .start }
+    /// Returns the newest heartbeat that a majority, including this node, has responded to.
+    package var answered: @LoopActor () -> UInt64 = { .max }
+
+    package init(_ loop: EventLoop, timeoutMs: @escaping @LoopActor () -> Int) {
+        self.loop = loop
+        self.timeoutMs = timeoutMs
+    }
+
+    /// Advances the round number. Call just before sending a heartbeat.
+    package func began() { waiters.heartbeatBegan() }
+
+    /// Calls `done` with the position that the read must see, once it is confirmed that this node was the leader when the read arrived.
+    package func confirm(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
+        guard waiters.count < Self.waitersMax else {
+            return done(.failure(ReplyError(.noQuorum, "too many reads are waiting for leadership confirmation; try again")))
+        }
+        waiters.came(Waiter(position: position(), dueMs: EventLoop.nowMs() + timeoutMs(), done: done))
+        if timer == nil { watch() }
+        guard !isAsked else { return }
+        isAsked = true
+        loop.atTurnEnd(self)
+    }
+
+    package func turnEnded() {
+        isAsked = false
+        sendHeartbeat?()
+        check()
+    }
+
+    /// Completes the confirmed reads. Call when a slave has responded to a heartbeat.
+    package func check() {
+        guard waiters.count > 0 else { return }
+        for waiter in waiters.answered(answered()) { waiter.done(.success(waiter.position)) }
+    }
+
+    /// Fails all waiting reads because this node is no longer the leader.
+    package func close() {
+        for waiter in waiters.take(while: { _ in true }) {
+            waiter.done(.failure(ReplyError(.masterUnreachable, "this node is no longer master, so nothing was read; try again shortly")))
+        }
+    }
+
+    private func watch() {
+        timer = loop.after(milliseconds: 100) { [weak self] in
+            guard let self else { return }
+            self.timer = nil
+            let now = EventLoop.nowMs()
+            for waiter in self.waiters.take(while: { $0.dueMs <= now }) {
+                waiter.done(
+                    .failure(
+                        ReplyError(
+                            .noQuorum,
+                            "too few nodes answered to confirm that this node is still master, so nothing was read; "
+                                + "use .consistency session to keep reading"
+                        )))
+            }
+            if self.waiters.count > 0 { self.watch() }
+        }
+    }
+}

@@ -1,0 +1,168 @@
+import BinlogFormat
+import ClusterModel
+
+/// Parses the master's event stream, which may be split at any byte, and returns the actions to perform on the journal.
+///
+/// A large event is forwarded in pieces, so it is never buffered whole and stalls nothing. Its transaction counts as complete only after
+/// the last byte has arrived and the checksum is valid.
+struct EventStreamParser: Sendable {
+    private let checksum: Checksum
+    private var groups = GroupTracker()
+    /// The last complete transaction.
+    private var last = Position.start
+    /// The first bytes of an event, still too few to classify it.
+    private var eventPrefix: [UInt8] = []
+    /// An event that is classified but only partly received, and the transaction that it completes, if any.
+    private var partialEvent: (sum: EventChecksumVerifier, ends: GTID?)?
+
+    init(_ checksum: @escaping Checksum) { self.checksum = checksum }
+
+    /// Starts a stream that continues after `position`.
+    mutating func begin(after position: Position) {
+        (last, eventPrefix, partialEvent) = (position, [], nil)
+        groups.reset()
+    }
+
+    /// Consumes the next bytes. Unless `isMore` is set, they start a new event, and any incomplete earlier event is dropped. If this
+    /// throws, the caller must still perform the actions added so far.
+    mutating func take(_ bytes: [UInt8], isMore: Bool, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) {
+        if !isMore, partialEvent != nil || !eventPrefix.isEmpty {
+            (eventPrefix, partialEvent) = ([], nil)
+            groups.reset()
+            actions.append(.dropOpenGroup)
+        }
+        let events = eventPrefix.isEmpty ? bytes : eventPrefix + bytes
+        eventPrefix = []
+        var scan = Scan()
+        while scan.end < events.count, try step(events, &scan, &actions) {}
+        let end = scan.end
+        flush(events, &scan, &actions)
+        if end < events.count { eventPrefix = Array(events[end...]) }
+    }
+
+    /// The progress of a scan: the range of bytes that is parsed but not yet forwarded.
+    private struct Scan {
+        var start = 0
+        var end = 0
+        var wholeEnd: Int?
+        var through: GTID?
+    }
+
+    /// Returns false if more input is needed.
+    private mutating func step(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) -> Bool {
+        if partialEvent != nil {
+            try continueEvent(events, &scan)
+            return true
+        }
+        let at = scan.end
+        guard let (header, bytes, step) = try classify(events, at) else { return false }
+        let isWhole = bytes == header.eventBytes
+        switch step {
+        case .success(.groupBegan(let gtid)) where isWhole:
+            try accept(gtid)
+            // Each append covers only one writer, because the journal's history records only the last transaction of an append.
+            if let through = scan.through, through.server != gtid.server { flush(events, &scan, &actions) }
+            scan.end = at + bytes
+        case .success(.groupContinued):
+            scan.end = at + bytes
+            if !isWhole { begin(header, events[at...], ends: nil) }
+        case .success(.groupEnded(let gtid)):
+            scan.end = at + bytes
+            if isWhole { ended(gtid, &scan) } else { begin(header, events[at...], ends: gtid) }
+        case .success(.formatDescription) where isWhole:
+            flush(events, &scan, &actions)
+            actions.append(.format(try format(events, at, header)))
+            scan.end = at + bytes
+            scan.start = scan.end
+        case .success(.ignored) where isWhole:
+            flush(events, &scan, &actions)
+            scan.end = at + bytes
+            scan.start = scan.end
+        case .success(.groupBegan), .success(.formatDescription), .success(.ignored):
+            throw LinkRefusal(.badStream, BinlogError.tooLarge(bytes: header.eventBytes).description)
+        case .failure(.groupInterrupted):
+            // The master's database crashed while writing this transaction. The current event is parsed again, outside any group.
+            flush(events, &scan, &actions)
+            actions.append(.dropOpenGroup)
+        case .failure(let error):
+            throw LinkRefusal(.badStream, error.description)
+        }
+        return true
+    }
+
+    /// Returns the event's header, the number of its bytes available, and its classification, or nil if too few bytes are available.
+    private mutating func classify(_ events: [UInt8], _ at: Int) throws(LinkRefusal) -> (EventHeader, Int, Result<EventStep, BinlogError>)? {
+        var groups = self.groups
+        defer { self.groups = groups }
+        return try events.withUnsafeBytes { bytes -> Result<(EventHeader, Int, Result<EventStep, BinlogError>)?, LinkRefusal> in
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[at...])
+            guard let header = EventHeader(rest) else { return .success(nil) }
+            guard header.eventBytes >= EventHeader.byteCount else { return .failure(LinkRefusal(.badStream, BinlogError.truncated.description)) }
+            let event = UnsafeRawBufferPointer(rebasing: rest.prefix(header.eventBytes))
+            let isWhole = event.count == header.eventBytes
+            guard isWhole || event.count >= GroupTracker.headBytesMin else { return .success(nil) }
+            guard !isWhole || header.type == .formatDescription || verifyChecksum(event: event, checksum) else {
+                return .success((header, event.count, .failure(.badChecksum)))
+            }
+            return .success((header, event.count, Result { () throws(BinlogError) in try groups.received(event) }))
+        }.get()
+    }
+
+    private mutating func begin(_ header: EventHeader, _ piece: ArraySlice<UInt8>, ends: GTID?) {
+        var sum = EventChecksumVerifier(eventBytes: header.eventBytes)
+        piece.withUnsafeBytes { sum.take($0, checksum) }
+        partialEvent = (sum, ends)
+    }
+
+    private mutating func continueEvent(_ events: [UInt8], _ scan: inout Scan) throws(LinkRefusal) {
+        guard var sum = partialEvent?.sum else { return }
+        let ends = partialEvent?.ends
+        let piece = events[scan.end...].prefix(sum.left)
+        piece.withUnsafeBytes { sum.take($0, checksum) }
+        scan.end = piece.endIndex
+        partialEvent = sum.left > 0 ? (sum, ends) : nil
+        guard sum.left == 0 else { return }
+        guard sum.isRight else { throw LinkRefusal(.badStream, BinlogError.badChecksum.description) }
+        if let ends { ended(ends, &scan) }
+    }
+
+    private mutating func ended(_ gtid: GTID, _ scan: inout Scan) {
+        last = Position(gtid)
+        scan.wholeEnd = scan.end
+        scan.through = gtid
+    }
+
+    private func accept(_ gtid: GTID) throws(LinkRefusal) {
+        guard gtid.domain == 0 else {
+            throw LinkRefusal(.badStream, "transaction \(gtid) is not of domain 0: the master's database must keep gtid_domain_id=0")
+        }
+        guard gtid.sequence > last.sequence else {
+            throw LinkRefusal(.badStream, "transaction \(gtid) came after \(last): the master's binlog goes backwards")
+        }
+        // A transaction lost in transit is resent over the next link. If the binlog lacks it, the master reports that then.
+        guard last.isFollowed(by: gtid) else { throw LinkRefusal(.badStream, BinlogError.gap(gtid, after: last).description) }
+    }
+
+    private func format(_ events: [UInt8], _ at: Int, _ header: EventHeader) throws(LinkRefusal) -> FormatDescription {
+        let result = events.withUnsafeBytes { bytes in
+            Result { () throws(BinlogError) in
+                try FormatDescription(event: UnsafeRawBufferPointer(rebasing: bytes[at..<(at + header.eventBytes)]), checksum: checksum)
+            }
+        }
+        switch result {
+        case .success(let format): return format
+        case .failure(let error): throw LinkRefusal(.badStream, error.description)
+        }
+    }
+
+    private func flush(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [ReceiverMachine.Action]) {
+        if scan.end > scan.start {
+            let whole = scan.start == 0 && scan.end == events.count
+            let bytes = whole ? events : Array(events[scan.start..<scan.end])
+            actions.append(.append(bytes, through: scan.through, wholeBytes: scan.wholeEnd.map { $0 - scan.start } ?? 0))
+        }
+        scan.start = scan.end
+        scan.wholeEnd = nil
+        scan.through = nil
+    }
+}

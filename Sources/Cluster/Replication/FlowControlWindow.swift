@@ -1,0 +1,59 @@
+/// The flow-control window: limits the log bytes in flight to what a slave consumes in a fraction of an election timeout.
+///
+/// A heartbeat queues behind all data sent before it, in buffers on this node, in the network or on the slave. So data in flight is bounded
+/// by its transit time on any link, and data that the slave has no room for stays on this node.
+package struct FlowControlWindow: Sendable {
+    /// The window size on the slowest link.
+    package static let bytesMin = 32 << 10
+    /// The window size on the fastest link. A slave buffers this much.
+    package static let bytesMax = 16 << 20
+    /// A slave sends an ack each time it has consumed this many bytes.
+    package static let ackIntervalBytes = bytesMin / 4
+
+    private let bytesMax: Int
+    private let goalMs: Int
+    private var limit = Self.bytesMin
+    private var sent: UInt64 = 0
+    private var taken: UInt64 = 0
+    private var lastTakenMs = 0
+    /// The current measurement, which yields the transit time once the slave has consumed everything up to `end`.
+    private var round: (end: UInt64, beganMs: Int)?
+    /// The peak number of bytes in flight during this round.
+    private var peakBytes = 0
+
+    /// `goalMs` is the target transit time.
+    package init(goalMs: Int, bytesMax: Int) {
+        self.goalMs = goalMs
+        self.bytesMax = max(Self.bytesMin, min(bytesMax, Self.bytesMax))
+    }
+
+    private var inFlight: Int { Int(sent - taken) }
+
+    /// The largest piece that may be sent at once.
+    package var pieceBytes: Int { limit / 2 }
+
+    /// Whether this many more bytes may be sent now.
+    package func admits(_ bytes: Int) -> Bool { inFlight + bytes <= limit || inFlight < Self.ackIntervalBytes }
+
+    package mutating func sent(_ bytes: Int, nowMs: Int) {
+        // After an idle period, earlier measurements say little about the link.
+        if inFlight == 0, nowMs - lastTakenMs > goalMs { limit = Self.bytesMin }
+        sent += UInt64(bytes)
+        peakBytes = max(peakBytes, inFlight)
+        if round == nil { round = (sent, nowMs) }
+    }
+
+    /// The slave has consumed `total` bytes so far. Returns false if that is more than was sent.
+    package mutating func taken(upTo total: UInt64, nowMs: Int) -> Bool {
+        guard total <= sent else { return false }
+        guard total > taken else { return true }
+        (taken, lastTakenMs) = (total, nowMs)
+        guard let round, round.end <= taken else { return true }
+        let fitting = limit * goalMs / max(1, nowMs - round.beganMs)
+        // A mostly unused window is no evidence that the link can carry more.
+        limit = min(max(fitting, limit / 2), limit * 2, peakBytes * 4, bytesMax)
+        limit = max(limit, Self.bytesMin)
+        (self.round, peakBytes) = (nil, inFlight)
+        return true
+    }
+}

@@ -1,0 +1,222 @@
+package import ClusterModel
+
+/// The server side of a peer RPC connection, which starts with the line `.peer 1`. Authenticates, then serves one request at a time.
+///
+///     challenged ──hello──► ready ──ask──► answering ──answered()──► ready …
+///                             └─snapshotWanted──► giving ──given()──► ready
+package struct RPCServerMachine: Sendable {
+    package enum Action: Equatable, Sendable {
+        case send(Frame)
+        /// Execute the request, then call `answered`.
+        case answer([String?])
+        /// Send a snapshot of the database, then call `given` or `refuse`.
+        case sendSnapshot(SnapshotKind)
+        /// Close the connection after flushing pending output.
+        case close(LinkRefusal)
+    }
+
+    private enum State: Equatable {
+        case challenged
+        case ready
+        case answering
+        case giving
+        case closed
+    }
+
+    private let identity: LinkIdentity
+    private let challenge: Frame.Challenge
+    private let own: NodeID
+    private var state = State.challenged
+    /// The client's identity, once it is authenticated.
+    package private(set) var peer: Frame.Hello?
+    private var lastHeardMs: Int
+    private let idleMsMax: Int
+
+    /// `nonce` must be 32 random bytes that are used only for this connection. A client that is idle for `idleMsMax` is disconnected.
+    package init(_ identity: LinkIdentity, own: NodeID, epoch: Epoch, nonce: [UInt8], idleMsMax: Int, nowMs: Int) {
+        self.identity = identity.forPeerRPC
+        self.own = own
+        self.idleMsMax = idleMsMax
+        challenge = identity.challenge(own, epoch, random: nonce)
+        lastHeardMs = nowMs
+    }
+
+    package var opening: [Action] { [.send(.challenge(challenge))] }
+
+    package mutating func received(_ frame: Frame, nowMs: Int) -> [Action] {
+        lastHeardMs = nowMs
+        switch (state, frame) {
+        case (.closed, _): return []
+        case (.challenged, .hello(let hello)):
+            guard hello.cluster == identity.cluster, hello.proof.isEmpty == (identity.prove == nil),
+                identity.equal(identity.slaveProof(challenge, hello), hello.proof)
+            else { return refuse(LinkRefusal(.badProof, "the client node belongs to another cluster or lacks this cluster's secret")) }
+            state = .ready
+            peer = hello
+            return [.send(.welcome(Frame.Welcome(id: own, proof: identity.masterProof(challenge, hello, id: own))))]
+        case (.ready, .refused(let refusal)):
+            state = .closed
+            return [.close(refusal)]
+        case (.ready, .ask(let fields)):
+            state = .answering
+            return [.answer(fields)]
+        case (.ready, .snapshotWanted(let kind)):
+            state = .giving
+            return [.sendSnapshot(kind)]
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .refused), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
+            (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat),
+            (_, .ack),
+            (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
+            (_, .ask),
+            (_, .response), (_, .requestFailed):
+            return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
+        }
+    }
+
+    /// Sends the response to the current request.
+    package mutating func answered(_ frame: Frame, nowMs: Int) -> [Action] {
+        guard state == .answering else { return [] }
+        lastHeardMs = nowMs
+        state = .ready
+        return [.send(frame)]
+    }
+
+    /// The whole snapshot was sent.
+    package mutating func given(_ done: Frame.SnapshotDone, nowMs: Int) -> [Action] {
+        guard state == .giving else { return [] }
+        lastHeardMs = nowMs
+        state = .ready
+        return [.send(.snapshotDone(done))]
+    }
+
+    package mutating func refuse(_ refusal: LinkRefusal) -> [Action] {
+        state = .closed
+        return [.send(.refused(refusal)), .close(refusal)]
+    }
+
+    /// Call this periodically to enforce the idle timeout.
+    package mutating func ticked(nowMs: Int) -> [Action] {
+        guard state == .challenged || state == .ready, nowMs - lastHeardMs > idleMsMax else { return [] }
+        return refuse(LinkRefusal(.silent, "no request was received for \(nowMs - lastHeardMs) ms"))
+    }
+}
+
+/// The client side of a peer RPC connection.
+///
+///     connected ──challenge──► greeted ──welcome──► ready ──ask()──► asking ──response──► ready …
+///                                                     └─wantSnapshot()──► taking ──snapshotDone──► ready
+package struct RPCClientMachine: Sendable {
+    package enum Action: Equatable, Sendable {
+        case send(Frame)
+        /// The server is authenticated as the expected node, so `ask` may be called.
+        case ready
+        /// The result of the last `ask`: a `response` or `requestFailed` frame.
+        case answered(Frame)
+        case snapshot(SnapshotStep)
+        case close(LinkRefusal)
+    }
+
+    /// The progress of a requested snapshot.
+    package enum SnapshotStep: Equatable, Sendable {
+        /// This many requests are queued ahead. Also sent as a keepalive.
+        case queued(ahead: Int)
+        case piece([UInt8])
+        /// The stream is complete, and has the expected length.
+        case done(Frame.SnapshotDone)
+    }
+
+    private enum State: Equatable {
+        case connected
+        case greeted(Frame.Challenge, Frame.Hello)
+        case ready
+        case asking
+        /// `bytes` is the amount of the snapshot received so far.
+        case taking(bytes: UInt64)
+        case closed
+    }
+
+    private let identity: LinkIdentity
+    private let wanted: NodeID
+    private let wantedUUID: String?
+    private var hello: Frame.Hello
+    private var state = State.connected
+
+    /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the client; its nonce
+    /// must be 32 random bytes that are used only for this connection.
+    package init(_ identity: LinkIdentity, wanted: NodeID, uuid: String? = nil, hello: Frame.Hello) {
+        wantedUUID = uuid
+        self.identity = identity.forPeerRPC
+        self.wanted = wanted
+        self.hello = hello
+    }
+
+    package mutating func received(_ frame: Frame) -> [Action] {
+        switch (state, frame) {
+        case (.closed, _): return []
+        case (_, .refused(let refusal)):
+            state = .closed
+            return [.close(refusal)]
+        case (.connected, .challenge(let challenge)):
+            guard challenge.cluster == identity.cluster, challenge.secured == (identity.prove != nil) else {
+                return refuse(LinkRefusal(.otherCluster, "the peer belongs to another cluster, or only one of the two nodes has a cluster secret"))
+            }
+            if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
+            guard challenge.master == wanted else {
+                return refuse(LinkRefusal(.idTaken, "expected node \(wanted) at that address, but found node \(challenge.master)"))
+            }
+            // A different data directory under the expected ID is not that node, so accept no vote, snapshot or checksum from it.
+            hello.proof = identity.slaveProof(challenge, hello)
+            if let wantedUUID, let uuid = challenge.uuid, uuid != wantedUUID {
+                // Send the hello with its proof anyway, because that node may be about to bootstrap a second cluster.
+                let refusal = LinkRefusal(.idTaken, "another data directory claims to be node \(wanted): its uuid is \(uuid), not \(wantedUUID)")
+                return [.send(.hello(hello))] + refuse(refusal)
+            }
+            state = .greeted(challenge, hello)
+            return [.send(.hello(hello))]
+        case (.greeted(let challenge, let hello), .welcome(let welcome)):
+            guard welcome.id == wanted, identity.equal(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
+                return refuse(LinkRefusal(.badProof, "the peer does not hold this cluster's secret"))
+            }
+            state = .ready
+            return [.ready]
+        case (.asking, .response), (.asking, .requestFailed):
+            state = .ready
+            return [.answered(frame)]
+        case (.taking, .snapshotQueued(let ahead)): return [.snapshot(.queued(ahead: Int(ahead)))]
+        case (.taking(let bytes), .snapshotData(let piece)):
+            state = .taking(bytes: bytes + UInt64(piece.count))
+            return [.snapshot(.piece(piece))]
+        case (.taking(let bytes), .snapshotDone(let done)):
+            guard done.bytes == bytes else { return refuse(LinkRefusal(.badStream, "received \(bytes) snapshot bytes, expected \(done.bytes)")) }
+            state = .ready
+            return [.snapshot(.done(done))]
+        case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
+            (_, .moreEvents), (_, .packedEvents), (_, .gone),
+            (_, .heartbeat), (_, .ack),
+            (_, .committed), (_, .readIndex), (_, .readAnswer), (_, .snapshotWanted), (_, .snapshotQueued), (_, .snapshotData), (_, .snapshotDone),
+            (_, .ask),
+            (_, .response), (_, .requestFailed):
+            return refuse(LinkRefusal(.badFrame, "protocol error: received an unexpected frame"))
+        }
+    }
+
+    /// Sends a request. The previous request must have received its response.
+    package mutating func ask(_ fields: [String?]) -> [Action] {
+        precondition(state != .asking, "one request at a time")
+        guard state == .ready else { return [] }
+        state = .asking
+        return [.send(.ask(fields))]
+    }
+
+    /// Requests a snapshot of the peer's database.
+    package mutating func requestSnapshot(_ kind: SnapshotKind) -> [Action] {
+        guard state == .ready else { return [] }
+        state = .taking(bytes: 0)
+        return [.send(.snapshotWanted(kind))]
+    }
+
+    package mutating func refuse(_ refusal: LinkRefusal) -> [Action] {
+        state = .closed
+        return [.send(.refused(refusal)), .close(refusal)]
+    }
+}

@@ -1,0 +1,133 @@
+package import AdminAPI
+import ClusterModel
+package import Consensus
+package import EventLoop
+import NodeCore
+package import NodeLogging
+import Replication
+import ReplicationLog
+
+/// Monitors a log that ends before the position the node once acknowledged, because its disk lost data. The link fetches the lost part like
+/// any other backlog. Until then the node cannot be elected, and it votes as if it still had the whole log.
+@LoopActor package final class LogLossMonitor {
+    private unowned let slave: SlaveRole
+    private var lost = LostTailRecovery()
+    private var isReported = false
+    private var isSettling = false
+
+    package init(_ slave: SlaveRole) { self.slave = slave }
+
+    private var context: NodeContext { slave.context }
+    private var journal: Journal { slave.journal }
+    private var replica: Replica { slave.replica }
+
+    /// The acknowledged position. Votes use it if it is beyond the end of the log.
+    package var acknowledged: LogEnd { journal.promise.logEnd }
+
+    /// Whether acknowledged data is missing. False while the end of the log is still unknown.
+    package var isShort: Bool { replica.isLogKnown && LogEnd(replica.logEnd) < acknowledged }
+
+    package func linkEnded() { lost.linkEnded() }
+
+    /// Re-evaluates the log after a heartbeat, or after progress in the journal or the database.
+    package func look() {
+        guard isShort else { return whole() }
+        if !isReported, replica.isReconciled || replica.isWaitingForVerdict {
+            isReported = true
+            context.log.error(
+                "this node's log ends before what it once acknowledged; it can't be elected until it has fetched the missing part",
+                [
+                    "has": "\(replica.logEnd)", "acknowledged": acknowledgedDescription,
+                    "found": found ?? "nothing wrong with the files that are there",
+                ])
+        }
+        guard case .receiving = slave.link.state, slave.link.isHeard, let heartbeat = slave.link.lastHeartbeat, !isSettling else { return }
+        if lost.isSettled(leaderEnd: heartbeat.position, epoch: slave.link.epoch, durable: journal.received) { settle() }
+    }
+
+    /// Lowers the acknowledged mark to the end of the journal. The leader lacks anything beyond it, so that is not part of the cluster's
+    /// log.
+    private func settle() {
+        isSettling = true
+        journal.promise(only: journal.received) { [weak self] problem in
+            guard let self else { return }
+            self.isSettling = false
+            if let problem {
+                return self.context.log.error("the acknowledged position can't be written to the journal's mark", ["error": "\(problem)"])
+            }
+            self.look()
+        }
+    }
+
+    private func whole() {
+        guard isReported, replica.isLogKnown else { return }
+        isReported = false
+        context.log.notice("this node has recovered everything it acknowledged", ["has": "\(replica.logEnd)"])
+    }
+
+    private var acknowledgedDescription: String {
+        switch journal.promise {
+        case .upTo(let position): "\(position)"
+        case .unknown: "unknown"
+        }
+    }
+
+    /// The damage found when the journal was opened, or nil if there was at most a torn tail from a crash.
+    private var found: String? {
+        let words = journal.findings.compactMap { finding -> String? in
+            switch finding.kind {
+            case .damage(let folder): "\(finding) (kept in \(folder))"
+            case .startLost, .markLost: "\(finding)"
+            case .tornEnd: nil
+            }
+        }
+        return words.isEmpty ? nil : words.joined(separator: "; ")
+    }
+
+    // MARK: Status
+
+    package var statusFields: [StatusField] {
+        [
+            StatusField("journal.acknowledged", acknowledgedDescription),
+            StatusField("journal.damage", isShort ? found ?? "its end is missing" : "none"),
+        ]
+    }
+
+    /// The sentences that `.status` shows, or nil if nothing is missing.
+    package var health: String? {
+        guard isShort else { return nil }
+        let lost = found.map { "the journal is damaged: \($0)." } ?? "the end of its journal, or of its database's binlog, is gone."
+        let beyond = journal.promise == .unknown ? "how far it acknowledged is not known" : "it acknowledged up to \(acknowledgedDescription)"
+        let repair =
+            if case .receiving = slave.link.state { "It fetches what is missing from its master." } else {
+                "What is missing comes from another node that has it, once that leads. If there is none, .promote force on the most up-to-date node"
+                    + " gives up what was acknowledged beyond that."
+            }
+        return "This node has lost a part of its log: \(lost) It has up to \(replica.logEnd), and \(beyond);"
+            + " until it has that again it can't be master, and votes for no node that has less. \(repair)"
+    }
+}
+
+extension Journal {
+    /// Logs the problems found in the journal's files and how they were handled.
+    package func logFindings(_ log: NodeLog) {
+        for finding in findings {
+            let (file, offset, bytes) = (finding.file, "\(finding.offset)", "\(finding.bytes)")
+            switch finding.kind {
+            case .tornEnd:
+                log.warning(
+                    "truncated a torn tail after the journal's last complete transaction",
+                    ["file": file, "offset": offset, "bytes": bytes, "why": finding.why])
+            case .damage(let folder):
+                log.record(
+                    "the journal is damaged: it ends before the damage now, and what came behind is fetched again from another node",
+                    ["file": file, "offset": offset, "bytes": bytes, "why": finding.why, "kept": folder], as: .error)
+            case .startLost: log.error("the journal's start position is lost; using the database's position", ["file": file, "why": finding.why])
+            case .markLost:
+                log.error(
+                    "this node's acknowledged position is lost; it can't vote or be elected until it has followed a master",
+                    ["file": file, "why": finding.why])
+            }
+        }
+    }
+}

@@ -1,0 +1,75 @@
+package import ClusterModel
+package import EventLoop
+package import NodeCore
+package import PeerTransport
+import Replication
+package import Snapshots
+
+/// The services and callbacks that a slave or a witness needs from its node.
+@LoopActor package protocol SlaveDelegate: AnyObject {
+    var context: NodeContext { get }
+    var elections: ElectionDriver { get }
+    var snapshots: SnapshotServer { get }
+    /// The master's last known address.
+    var masterAddress: NodeAddress? { get }
+    /// The master's address for messages: `host:port`, or `-`.
+    var masterDescription: String { get }
+    /// This node's own problems, for the master's `health`; nil if it has none.
+    var localProblem: String? { get }
+
+    /// Installs a member list received over the leader's link.
+    func install(members text: String, isFromMaster: Bool)
+    /// Called when this node's log has become a prefix of the leader's.
+    func logMatches()
+    /// Called when the master reports that this node was removed from the cluster.
+    func wasRemoved()
+    /// Called when a master has admitted this node, which overrides an earlier removal.
+    func isMemberAgain()
+}
+
+/// The role of a node that has a leader, or looks for one.
+@LoopActor package protocol FollowingRole: ActiveRole {
+    var link: LeaderLink { get }
+}
+
+extension SlaveDelegate {
+    /// The error for a client that requests data from a witness.
+    package var witnessRefusal: ReplyError {
+        ReplyError(.notMaster, "this node is a witness and holds no data; the master is at \(masterDescription)")
+    }
+
+    var profile: NodeProfile { NodeProfile(layout: context.layout, problem: localProblem) }
+
+    /// Refuses a slave that connected to this node instead of the master.
+    func refuseLink(_ channel: Channel, of role: String) {
+        let known = masterAddress.map { "its master is at \($0)" } ?? "it knows no master now"
+        let refusal = LinkRefusal(
+            .notMaster, "node \(context.id) at \(context.address) is a \(role); \(known)", master: masterAddress?.description ?? "")
+        let frame = Frame.refused(refusal)
+        channel.write { frame.encode(into: &$0) }
+        channel.closeWhenSent()
+    }
+}
+
+extension FollowingRole {
+    /// The cluster's problem according to the master, or nil if the cluster is healthy.
+    package var clusterProblem: String? {
+        guard link.hearsMaster, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
+        // A master of protocol version 1 reports nothing but the members' states.
+        return link.masterProfile?.problem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.problem).first
+    }
+}
+
+extension [NodeStatus] {
+    /// Returns the statuses that the master reported `msAgo` ago, with this node's entry replaced by `own`.
+    package func heard(msAgo: Int, isMasterHeard: Bool, own: NodeStatus) -> [NodeStatus] {
+        var all = filter { $0.id != own.id }
+        for index in all.indices {
+            // The master's values were relative to the time of its heartbeat.
+            all[index].lastSeenMs = all[index].lastSeenMs.map { $0 + msAgo }
+            // Only a master knows the state of the other nodes.
+            if !isMasterHeard { all[index].state = all[index].role == .master ? .away : .unknown }
+        }
+        return (all + [own]).sorted { $0.id < $1.id }
+    }
+}

@@ -1,0 +1,53 @@
+package import ClusterModel
+import EventLoop
+import LocalDatabase
+import NodeCore
+import Replication
+package import ReplicationLog
+import Snapshots
+
+/// The conditions under which a slave receives or donates a snapshot.
+extension SlaveRole: SnapshotJoiner {
+    /// Decides whether a snapshot is needed, after the master reported its position or that it cannot send the next transaction.
+    func considerSnapshot() {
+        // No heartbeats arrive over a link whose logs do not match.
+        if snapshot.isForced, link.isJoined { return snapshot.beginForced() }
+        guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.isHeard else { return }
+        let gone: String? = if case .gone(let why) = link.state { why } else { nil }
+        snapshot.consider(
+            SnapshotPolicy.Facts(written: journal.written, applied: context.applied.value, master: heartbeat.position, gone: gone))
+    }
+
+    package var isTakingSnapshot: Bool { snapshot.isUnderWay }
+    /// Whether this node, if elected, could only ship its log and not serve clients.
+    package var cannotServe: Bool { replica.cause != nil || isTakingSnapshot || context.probe.trouble != nil || link.isIncompatible }
+    func suspendLink() { master.suspend() }
+    func resumeLink() { master.resume() }
+
+    /// The reason this node cannot donate a snapshot, or nil if it can.
+    package var snapshotRefusal: String? {
+        if snapshot.isUnderWay { return "it is taking a snapshot itself" }
+        guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else { return "its database is not applying the log" }
+        return context.applied.value == .start ? "it has no data yet" : nil
+    }
+
+    package func divergedDatabaseReplaced() { replica.holdsCopy = true }
+
+    /// Called when a snapshot has replaced the files of a database that was never started.
+    func snapshotReplaced() {
+        replica.isGivenUp = false
+        replica.startDatabaseIfSettled()
+    }
+
+    package var isLogKnown: Bool { replica.isLogKnown }
+    package var written: Position { journal.written }
+    package var promise: JournalMark.Promise { journal.promise }
+    var knownNodes: [NodeStatus] { link.lastHeartbeat?.nodes ?? [] }
+    package var masterAddress: NodeAddress? { link.address }
+
+    func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
+        context.database.server?.replaceFiles(work, done: done)
+    }
+
+    func reconnectDatabase(_ why: String) { context.database.server?.reconnect(why) }
+}

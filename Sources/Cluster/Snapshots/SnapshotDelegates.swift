@@ -1,0 +1,43 @@
+package import ClusterModel
+package import EventLoop
+import NodeCore
+package import ReplicationLog
+
+/// The node whose database is copied, as the snapshot server sees it.
+@LoopActor package protocol SnapshotDonor: AnyObject {
+    /// The reason the database cannot be copied now, or nil if it can.
+    var snapshotRefusal: String? { get }
+    /// The slave's replica, or nil on a master.
+    var copied: (any CopiedReplica)? { get }
+}
+
+/// A slave's replication, while its database is copied.
+@LoopActor package protocol CopiedReplica: AnyObject {
+    /// Whether a copy is in progress, during which the appliers may be stopped.
+    var isCopied: Bool { get set }
+    /// The size of the journal, which keeps growing during the copy.
+    var journalBytes: Int { get }
+}
+
+/// The services and callbacks that a snapshot transfer needs from the receiving slave.
+@LoopActor package protocol SnapshotJoiner: AnyObject {
+    /// Whether the end of the slave's log is known, so that its acknowledgements count.
+    var isLogKnown: Bool { get }
+    /// The end of the slave's log.
+    var written: Position { get }
+    /// The highest position that the slave has acknowledged.
+    var promise: JournalMark.Promise { get }
+    /// The nodes as the master last reported them.
+    var knownNodes: [NodeStatus] { get }
+    var masterAddress: NodeAddress? { get }
+    func suspendLink()
+    func resumeLink()
+    /// Stops the private database, runs `work` on its files, and restarts it. `done` receives the error from `work`, if any.
+    func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void)
+    /// Disconnects from an external database and reconnects.
+    func reconnectDatabase(_ why: String)
+    /// Called when a snapshot has replaced a diverged database. The journal may still contradict it and is checked next.
+    func divergedDatabaseReplaced()
+    /// Called when a snapshot has replaced the files of a database that was never started.
+    func snapshotReplaced()
+}

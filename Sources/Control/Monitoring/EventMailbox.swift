@@ -1,0 +1,31 @@
+package import EventLoop
+import Synchronization
+
+/// Takes a dashboard's events from any thread to the loop of its connection.
+package final class EventMailbox: Sendable {
+    /// With more than this untaken, its reader is given up.
+    package static let bytesMax = 4 << 20
+
+    private let state = Mutex<(bytes: [UInt8], reader: LoopPromise<[UInt8]>?, isOpen: Bool)>(([], nil, true))
+
+    package init() {}
+
+    package var isOpen: Bool { state.withLock { $0.isOpen } }
+    package func close() { state.withLock { $0 = ([], nil, false) } }
+
+    func add(_ bytes: [UInt8]) { deliver(bytes, to: nil) }
+
+    /// `reader` gets all that has come, as soon as that is something.
+    package func take(_ reader: LoopPromise<[UInt8]>) { deliver([], to: reader) }
+
+    private func deliver(_ bytes: [UInt8], to reader: LoopPromise<[UInt8]>?) {
+        state.withLock { state in
+            if state.isOpen { state.bytes += bytes }
+            if state.bytes.count > Self.bytesMax { state.isOpen = false }
+            state.reader = reader ?? state.reader
+            guard !state.bytes.isEmpty, let reader = state.reader.take() else { return }
+            reader.give(state.bytes)
+            state.bytes = []
+        }
+    }
+}

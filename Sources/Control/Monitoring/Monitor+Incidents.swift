@@ -1,0 +1,75 @@
+package import ClusterModel
+import Consensus
+import EventLoop
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+package import Telemetry
+
+/// What is put on record of the cluster, and who hears of it.
+extension Monitor {
+    private static let membersMs = 500
+
+    /// Without what anybody can cause. Of lines from before the start, failed logins alone are known to be such.
+    var incidents: [AuditLog.Event] { AuditLog.node.last.filter { !$0.isUnprivileged && $0.what != AuditLog.failedLogin } }
+
+    /// This node serves as master now.
+    package func record(_ change: FailoverTimer.Change, in epoch: Epoch) {
+        let (what, ms) = (change.isPlanned ? Incident.switchover : Incident.failover, change.withoutWritesMs)
+        context.measures[keyPath: change.isPlanned ? \NodeCounters.switchovers : \.failovers].add(microseconds: ms * 1000)
+        if !change.isPlanned { context.measures.lastFailoverMs = Int(WallClock.milliseconds()) }
+        if !change.isPlanned { absent[change.former] = EventLoop.nowMs() - ms }
+        context.log.record(
+            what,
+            [
+                "from": "\(change.former)", "to": "\(context.id)", "epoch": "\(epoch)", "without_writes_ms": "\(ms)", "why": change.cause,
+                "summary": "\(what): \(ms.inThousands) s without writes; node \(context.id) is master, since \(change.cause)",
+            ])
+    }
+
+    func recorded(_ event: AuditLog.Event) {
+        guard let details = FlatJSON.members(of: Array(event.details.utf8)), details[Incident.origin] == nil else { return }
+        command.add(Incident(time: event.time, node: "\(context.id)", what: event.what, details: details))
+        guard Incident.shared.contains(event.what) else { return }
+        let copy = MonitoringRequest.incident(time: event.time, what: event.what, details: event.details)
+        for other in others { line(to: other).askOnce(.monitoring(copy), milliseconds: Self.tableMs) { _ in } }
+    }
+
+    /// A master notes who goes and comes.
+    func watchMembers() {
+        let dueMs = EventLoop.nowMs() + Self.membersMs
+        context.loop.after(milliseconds: Self.membersMs) { [self] in
+            // It was this node that stood still: what came meanwhile is heard first.
+            if EventLoop.nowMs() - dueMs <= Self.membersMs / 2 { noteMembers() }
+            watchMembers()
+        }
+    }
+
+    private func noteMembers() {
+        guard !context.isStopping, let present = host.redundancy?.present.map(\.id) else { return (absent, met) = ([:], []) }
+        for id in others.map(\.id) {
+            if present.contains(id) {
+                if met.insert(id).inserted { sendPause(to: id) }
+                guard let awayMs = absent.removeValue(forKey: id).map({ EventLoop.nowMs() - $0 }) else { continue }
+                context.log.record(
+                    "a member is back", ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.inThousands) s"])
+            } else if met.remove(id) != nil {
+                absent[id] = EventLoop.nowMs()
+                context.log.record("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master hears nothing of it"])
+            }
+        }
+    }
+
+    /// Of the answers to `MonitoringRequest.events`; on any thread.
+    package nonisolated static func history(_ answers: Answers) -> JSONValueTree {
+        let incidents = answers.flatMap { node, rows in
+            (rows ?? []).compactMap { row -> Incident? in
+                guard row.count >= 3, let time = row[0], let what = row[1], let details = row[2] else { return nil }
+                return Incident(time: time, node: "\(node)", what: what, details: FlatJSON.members(of: Array(details.utf8)) ?? [:])
+            }
+        }
+        return Incident.history(incidents)
+    }
+}

@@ -1,0 +1,70 @@
+import ClusterModel
+
+/// The statements that a node runs to list its tables and read their definitions.
+package enum SchemaQueries {
+    /// The number of names per page.
+    package static let pageRows = 500
+
+    /// An SQL list of the system databases, which differ between nodes by design.
+    package static let systems = "('mysql','information_schema','performance_schema','sys')"
+
+    /// Selects one page of (database, table) rows that follow `after`, in binary order. The table is NULL in the row for a database itself.
+    package static func names(database: String?, table: String?, after: TableName?) -> String {
+        var filter = "WHERE d NOT IN \(systems)"
+        if let database { filter += " AND BINARY d=BINARY \(Quoting.text(database))" }
+        if let table { filter += " AND BINARY t=BINARY \(Quoting.text(table))" }
+        if let after {
+            let (database, table) = (Quoting.text(after.database), Quoting.text(after.table ?? ""))
+            filter += " AND (BINARY d>BINARY \(database) OR (BINARY d=BINARY \(database) AND BINARY COALESCE(t,'')>BINARY \(table)))"
+        }
+        return """
+            SELECT d, t FROM (SELECT schema_name AS d, NULL AS t FROM information_schema.schemata UNION ALL \
+            SELECT table_schema, table_name FROM information_schema.tables WHERE table_type NOT IN ('SYSTEM VIEW','TEMPORARY')) AS n \
+            \(filter) ORDER BY BINARY d, BINARY COALESCE(t,'') LIMIT \(pageRows)
+            """
+    }
+
+    /// Selects the table type, the engine, and whether the engine is transactional.
+    package static func kind(_ name: TableName) -> String {
+        """
+        SELECT table_type, COALESCE(engine,''), (SELECT transactions FROM information_schema.engines AS e WHERE e.engine=t.engine) \
+        FROM information_schema.tables AS t WHERE \(condition(name))
+        """
+    }
+
+    /// Selects the name, type, character set and collation of each column.
+    package static func columns(_ name: TableName) -> String {
+        """
+        SELECT column_name, data_type, character_set_name, collation_name FROM information_schema.columns WHERE \(condition(name)) \
+        ORDER BY ordinal_position
+        """
+    }
+
+    /// Selects each unique index's columns, primary key first: index, column, and whether it is a non-null, full-length B-tree column.
+    package static func uniqueKeys(_ name: TableName) -> String {
+        """
+        SELECT index_name, column_name, IF(sub_part IS NULL AND nullable<>'YES' AND index_type='BTREE',1,0) FROM information_schema.statistics \
+        WHERE \(condition(name)) AND non_unique=0 ORDER BY index_name<>'PRIMARY', index_name, seq_in_index
+        """
+    }
+
+    package static func definition(_ name: TableName, _ kind: TableSchema.Kind) -> String {
+        switch kind {
+        case .database: "SHOW CREATE DATABASE \(name.sql)"
+        case .sequence: "SHOW CREATE SEQUENCE \(name.sql)"
+        case .table, .versioned, .view: "SHOW CREATE TABLE \(name.sql)"
+        }
+    }
+
+    /// Removes the AUTO_INCREMENT counter, which is not replicated when a rollback leaves a gap.
+    package static func withoutAutoIncrement(_ definition: String) -> String {
+        definition.split(separator: "\n", omittingEmptySubsequences: false).map { line in
+            guard line.hasPrefix(")") else { return String(line) }
+            return line.split(separator: " ", omittingEmptySubsequences: false).filter { !$0.hasPrefix("AUTO_INCREMENT=") }.joined(separator: " ")
+        }.joined(separator: "\n")
+    }
+
+    private static func condition(_ name: TableName) -> String {
+        "table_schema=\(Quoting.text(name.database)) AND table_name=\(Quoting.text(name.table ?? ""))"
+    }
+}

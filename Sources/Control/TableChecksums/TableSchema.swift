@@ -1,0 +1,77 @@
+/// A table's definition on one node, and the metadata needed to compare its rows.
+package struct TableSchema: Hashable, Sendable {
+    package enum Kind: String, Sendable {
+        case database = "DATABASE"
+        case table = "BASE TABLE"
+        case versioned = "SYSTEM VERSIONED"
+        case view = "VIEW"
+        case sequence = "SEQUENCE"
+    }
+
+    package let kind: Kind
+    /// The output of `SHOW CREATE`, without the AUTO_INCREMENT counter.
+    package let definition: String
+    /// Empty for an object that has no storage engine.
+    package let engine: String
+    /// Whether the engine supports consistent snapshots.
+    package let isTransactional: Bool
+    package let columns: [ColumnSchema]
+    /// The index by which the table is chunked. Empty if none is suitable.
+    package let index: String
+    /// The columns of that index.
+    package let key: [ColumnSchema]
+
+    package init(
+        kind: Kind, definition: String, engine: String = "", isTransactional: Bool = false, columns: [ColumnSchema] = [], index: String = "",
+        key: [ColumnSchema] = []
+    ) {
+        self.kind = kind
+        self.definition = definition
+        self.engine = engine
+        self.isTransactional = isTransactional
+        self.columns = columns
+        self.index = index
+        self.key = key
+    }
+
+    /// The parts of an object that are compared.
+    package enum Comparison: Equatable, Sendable {
+        case definitionOnly
+        /// Rows are compared in chunks if the table has a key, and otherwise in a single statement.
+        case rows(isKeyed: Bool)
+        /// Rows cannot be compared, for the given reason.
+        case skipped(String)
+    }
+
+    package var comparison: Comparison {
+        switch kind {
+        case .database, .view: .definitionOnly
+        case .sequence: .skipped("a sequence's values have no snapshot; its definition is the same")
+        case .table, .versioned:
+            isTransactional
+                ? .rows(isKeyed: !key.isEmpty)
+                : .skipped("\(engine) has no transactions, so no snapshot of its rows; its definition is the same")
+        }
+    }
+
+    /// Describes how another node's definition differs from this one, which is the master's.
+    package func difference(_ other: TableSchema) -> String {
+        if kind != other.kind { return "it is a \(other.kind.rawValue.lowercased()) here, a \(kind.rawValue.lowercased()) on the master" }
+        for (own, their) in zip(columns, other.columns) where own != their {
+            return "column \(Self.explanation(their)) here, \(Self.explanation(own)) on the master"
+        }
+        if columns.count != other.columns.count {
+            let (more, place) = columns.count > other.columns.count ? (columns, "missing") : (other.columns, "extra")
+            return "column \(Self.explanation(more[min(columns.count, other.columns.count)])) is \(place) here"
+        }
+        let lines = definition.split(separator: "\n", omittingEmptySubsequences: false)
+        let others = other.definition.split(separator: "\n", omittingEmptySubsequences: false)
+        let at = zip(lines, others).first { $0 != $1 }
+        let (own, their) = at ?? (lines.dropFirst(others.count).first ?? "nothing more", others.dropFirst(lines.count).first ?? "nothing more")
+        return "its definition differs: \(Self.shown(their)) here, \(Self.shown(own)) on the master"
+    }
+
+    private static func explanation(_ column: ColumnSchema) -> String { "\(column.name) \(column.type)" }
+
+    private static func shown(_ line: Substring) -> String { String(line.drop { $0 == " " }.prefix(120)) }
+}

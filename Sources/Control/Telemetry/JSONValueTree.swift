@@ -1,0 +1,41 @@
+import TextProtocol
+
+/// JSON that is to be written. Members keep their order; nil is null.
+package enum JSONValueTree: Sendable {
+    case text(String?)
+    case number(Int?)
+    case flag(Bool)
+    case list([JSONValueTree])
+    case object([(String, JSONValueTree)])
+
+    package var bytes: [UInt8] {
+        var out: [UInt8] = []
+        write(into: &out)
+        return out
+    }
+
+    private func write(into out: inout [UInt8]) {
+        switch self {
+        case .text(nil), .number(nil): out += "null".utf8
+        case .text(var text?): text.withUTF8 { JSONText.append(string: UnsafeRawBufferPointer($0), to: &out) }
+        case .number(let number?): out += String(number).utf8
+        case .flag(let flag): out += String(flag).utf8
+        case .list(let values):
+            out.append(UInt8(ascii: "["))
+            for (index, value) in values.enumerated() {
+                if index > 0 { out.append(UInt8(ascii: ",")) }
+                value.write(into: &out)
+            }
+            out.append(UInt8(ascii: "]"))
+        case .object(let members):
+            out.append(UInt8(ascii: "{"))
+            for (index, (name, value)) in members.enumerated() {
+                if index > 0 { out.append(UInt8(ascii: ",")) }
+                JSONValueTree.text(name).write(into: &out)
+                out.append(UInt8(ascii: ":"))
+                value.write(into: &out)
+            }
+            out.append(UInt8(ascii: "}"))
+        }
+    }
+}

@@ -1,0 +1,81 @@
+import EventLoop
+
+/// Decides which accounts a client may log in with.
+enum ClientAccount {
+    /// These plugins authenticate the node's process instead of the client.
+    private static let pluginsThatTrustTheNode = ["unix_socket", "auth_socket", "gssapi", "named_pipe"]
+
+    static let notForClients = DatabaseError(
+        number: 1045, state: "28000",
+        message: Array("this account is not for clients: it allows login without a password, or is reserved for the node".utf8))
+
+    private static let localOnly = DatabaseError(
+        number: 1045, state: "28000",
+        message: Array(
+            "this account is for local clients only; a remote client needs a host like '10.0.0.%' (and a server without skip_name_resolve)"
+                .utf8))
+
+    /// Rejects an empty name, which libmariadb replaces with the system user, and NUL bytes, at which libmariadb truncates.
+    static func isWritten(_ account: DatabaseAccount) -> Bool {
+        !account.user.isEmpty && !account.user.utf8.contains(0) && !account.password.utf8.contains(0)
+    }
+
+    /// Checks the account that the server authenticated (it strips quotes from a user name), then runs the statement `question`. `done`
+    /// receives a failure if clients may not use the account, and otherwise the error of `question`, if any.
+    static func check(
+        _ connection: MariaDBConnection, asking question: String?, isNodesUser: Bool,
+        done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
+    ) {
+        var user: String?
+        connection.query("SELECT CURRENT_USER()") { if case .success(let found) = $0 { user = found.first } }
+        connection.query("SHOW CREATE USER") { result in
+            switch result {
+            case .failure(let error) where error.number == mustSetPassword && isVerifiedByNode(connection.target.account):
+                connection.isExpired = true
+                // An account with an expired password may only change that password.
+                done(.success(question.map { _ in error }))
+            case .failure(let error): done(.failure(error))
+            case .success(let found):
+                guard let user, let definition = found.first else { return done(.failure(notForClients)) }
+                // No password hash is recorded, so the connection is never shared with other clients.
+                if isNodesUser, trustsNodeProcess(definition) { return ask(question, connection, done) }
+                guard !isReserved(user), !trustsNodeProcess(definition) else { return done(.failure(notForClients)) }
+                // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
+                if connection.target.account.host != nil, user.hasSuffix("@localhost") { return done(.failure(localOnly)) }
+                connection.isByPasswordAlone = isByPasswordAlone(definition)
+                connection.recordPasswordHash(by: definition)
+                connection.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.relayed?.plugin)
+                ask(question, connection, done)
+            }
+        }
+    }
+
+    /// ER_MUST_CHANGE_PASSWORD. The server runs no other statement until the password is changed.
+    private static let mustSetPassword = 1820
+
+    /// Whether the node has verified the client's password for an account that is not reserved.
+    private static func isVerifiedByNode(_ account: DatabaseAccount) -> Bool { account.passwordHash != nil && !isReserved(account.user + "@") }
+
+    private static func ask(
+        _ question: String?, _ connection: MariaDBConnection, _ done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
+    ) {
+        guard let question else { return done(.success(nil)) }
+        connection.query(question) { result in
+            switch result {
+            case .success: done(.success(nil))
+            case .failure(let error): done(error.lostConnection ? .failure(error) : .success(error))
+            }
+        }
+    }
+
+    /// Any other condition follows the quoted password hash: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
+    private static func isByPasswordAlone(_ definition: String) -> Bool { definition.hasSuffix("'") && !definition.contains("REQUIRE") }
+
+    private static func isReserved(_ account: String) -> Bool { account.hasPrefix("root@") || account.hasPrefix("ddbnode_") }
+
+    /// Looks for one of `pluginsThatTrustTheNode` in `CREATE USER … IDENTIFIED VIA plugin USING '…' OR plugin`.
+    private static func trustsNodeProcess(_ definition: String) -> Bool {
+        let words = definition.lowercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" }
+        return zip(words, words.dropFirst()).contains { ["via", "or"].contains($0) && pluginsThatTrustTheNode.contains(String($1)) }
+    }
+}

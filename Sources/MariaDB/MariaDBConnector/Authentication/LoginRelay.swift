@@ -1,0 +1,100 @@
+import Digests
+import MySQLProtocol
+
+/// A client that answers the server's authentication challenges itself, so that the node never sees its password.
+package protocol LoginRelay: AnyObject {
+    /// The client's connection attributes.
+    var attributes: [UInt8] { get }
+    /// The client's response to the node's own salt or to the previous one. Nil if the client did not use `mysql_native_password`.
+    var nativeAnswer: NativeAnswer? { get }
+    /// Whether the client connected over a Unix socket as the node's system user, so that the node's peer credentials apply to it too.
+    var isNodesUser: Bool { get }
+    /// The event loop time at which the pending challenge was sent, or nil if no response is pending.
+    var askedMs: Int? { get }
+    /// Forwards the server's challenge unchanged. `answer` is called once, with nil if the client has disconnected.
+    func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void)
+}
+
+package struct NativeAnswer {
+    /// The salts sent on this connection. When a client logs in again, its library decides which one to use.
+    package let salts: [[UInt8]]
+    package let answer: [UInt8]
+
+    package init(salts: [[UInt8]], answer: [UInt8]) { (self.salts, self.answer) = (salts, answer) }
+
+    /// Returns the SHA-1 of the password if the response matches one of `hashes`.
+    /// - Parameter hashes: the account's password hashes, as stored in its `CREATE USER` statement.
+    package func passwordHash(by hashes: [[UInt8]]) -> [UInt8]? {
+        salts.lazy.flatMap { salt in hashes.lazy.compactMap { NativePassword.once(answer, salt: salt, hash: $0) } }.first
+    }
+}
+
+/// The `mysql_native_password` computations. The SHA-1 of a password suffices to log in again but cannot be reversed.
+package enum NativePassword {
+    package static let plugin = "mysql_native_password"
+
+    /// Computes the response to a salt. `once` is the SHA-1 of the password.
+    static func answer(_ once: [UInt8], salt: [UInt8]) -> [UInt8] {
+        once.isEmpty ? [] : zip(once, Digests.sha1(salt + Digests.sha1(once))).map { $0 ^ $1 }
+    }
+
+    /// Recovers the SHA-1 of the password from a client's response and the server's stored hash. Returns nil if they do not match.
+    static func once(_ answer: [UInt8], salt: [UInt8], hash: [UInt8]) -> [UInt8]? {
+        guard answer.count == hash.count else { return nil }
+        let once = zip(answer, Digests.sha1(salt + hash)).map { $0 ^ $1 }
+        return Digests.equal(Digests.sha1(once), hash) ? once : nil
+    }
+
+    /// The stored credential of an `ed25519` or `parsec` account, in the binary form that its client derives from the password.
+    static func publicKey(in definition: String, plugin: String?) -> [UInt8]? {
+        let isParsec = plugin == "parsec"
+        guard let start = definition.firstRange(of: isParsec ? "parsec USING '" : "ed25519 USING '")?.upperBound else { return nil }
+        let stored = definition[start...].prefix { $0 != "'" }
+        guard isParsec else { return Digests.decodedBase64(stored) }
+        // The text is `P<iteration factor>:<salt>:<key>`; the binary form has the factor as one byte.
+        let parts = stored.split(separator: ":")
+        guard parts.count == 3, let factor = UInt8(parts[0].dropFirst(), radix: 36), let salt = Digests.decodedBase64(parts[1]),
+            let key = Digests.decodedBase64(parts[2])
+        else { return nil }
+        return [UInt8(ascii: "P"), factor] + salt + key
+    }
+
+    /// Extracts the password hashes, each a `*` and 40 hexadecimal digits, from a `CREATE USER` statement.
+    package static func hashes(in definition: String) -> [[UInt8]] {
+        definition.split(separator: "*").dropFirst().compactMap { text in
+            let digits = text.prefix(40).compactMap(\.hexDigitValue)
+            guard digits.count == 40 else { return nil }
+            return stride(from: 0, to: 40, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
+        }
+    }
+}
+
+extension DatabaseAccount {
+    /// A copy for comparisons only. It holds the double SHA-1 that the database stores, which cannot be used to log in.
+    package var sealed: DatabaseAccount? {
+        passwordHash.map { with(passwordHash: Digests.sha1($0)) }
+    }
+}
+
+/// The challenge and response of a relayed login. Together with the account's stored hash they suffice to log in again.
+struct RelayedAnswer {
+    var plugin = ""
+    var salt: [UInt8] = []
+    var answer: [UInt8] = []
+}
+
+extension MariaDBConnection {
+    /// Recovers the password's SHA-1 from a relayed login and the account's `CREATE USER`, if possible, so that the pool can open more
+    /// connections.
+    func recordPasswordHash(by definition: String) {
+        guard let shown = relayed, shown.plugin == NativePassword.plugin else { return }
+        let hashes = NativePassword.hashes(in: definition)
+        let hash = shown.answer.isEmpty ? [] : hashes.lazy.compactMap { NativePassword.once(shown.answer, salt: shown.salt, hash: $0) }.first
+        guard let hash else { return }
+        target.account = target.account.with(passwordHash: hash)
+        relayed = nil
+    }
+
+    /// Whether the pool is unable to open another connection like this one.
+    package var isIrreplaceable: Bool { relayed != nil || isExpired }
+}

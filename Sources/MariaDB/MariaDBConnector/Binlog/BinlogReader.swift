@@ -1,0 +1,150 @@
+package import ClusterModel
+package import EventLoop
+import MySQLProtocol
+
+/// The reason that a binlog reader stopped without being closed.
+package enum BinlogReaderEnd: Sendable {
+    /// The database is unreachable or dropped the connection. The caller should retry.
+    case lost(String)
+    /// The database refused the start position because its binlog does not, or no longer does, contain it.
+    case positionGone(String)
+    /// The database refused for another reason.
+    case refused(String)
+}
+
+/// Streams a database's binlog from a given position, as a replica does.
+///
+/// libmariadb's replication API is unsuitable because it acknowledges events before the caller has seen them.
+package final class BinlogReader: ChannelHandler {
+    /// ER_MASTER_FATAL_ERROR_READING_BINLOG, which MariaDB returns for a position that it cannot serve.
+    private static let positionError: UInt16 = 1236
+    private static let heartbeatNanoseconds: UInt64 = 5_000_000_000
+    /// Larger events are delivered in pieces if the caller passed `more`.
+    private static let wholeBytesMax = 64 << 10
+
+    private let loop: EventLoop
+    private let event: (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool
+    private let more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)?
+    private var ended: ((BinlogReaderEnd) -> Void)?
+    private var dump: BinlogDump
+    private var packets = PacketReader(payloadBytesMax: BinlogDump.payloadBytesMax)
+    private var opening: ConnectAttempt?
+    private var channel: Channel?
+    private var isPaused = false
+    private var isDelivering = false
+    private var isClosed = false
+
+    /// Starts at the first transaction after `position`. `event` receives each event, valid only during the call, and returns false to
+    /// pause until `resume()`. If `more` is set, `event` receives only the start of a large event (at least some ten thousand bytes) and
+    /// `more` receives the rest. `ended` is called once, unless `close()` comes first. `serverID` must be unique among this database's
+    /// readers. With `semiSync`, and if the server is configured for it, commits wait for `acknowledge`; `wantsAck` marks the events that
+    /// they wait for.
+    package init(
+        _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, name: String, semiSync: Bool = false,
+        event: @escaping (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool,
+        more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)? = nil, ended: @escaping (BinlogReaderEnd) -> Void
+    ) {
+        self.loop = loop
+        self.more = more
+        self.event = event
+        self.ended = ended
+        dump = BinlogDump(serverID: serverID, hostname: String(name.prefix(60)), semiSync: semiSync)
+        var target = target
+        target.setup += BinlogDump.setupStatements(
+            after: position.gtid.map { [$0] } ?? [], semiSync: semiSync, heartbeatNanoseconds: Self.heartbeatNanoseconds)
+        opening = MariaDBConnection.open(loop, target, for: self) { $0.opened($1) }
+    }
+
+    private func opened(_ result: Result<MariaDBConnection, DatabaseError>) {
+        opening = nil
+        switch result {
+        case .failure(let error): end(.lost(error.description))
+        case .success(let connection):
+            channel = connection.handOver(to: self)
+            perform(dump.started())
+        }
+    }
+
+    package func received(_ bytes: UnsafeRawBufferPointer) {
+        packets.append(bytes)
+        deliver()
+    }
+
+    private func deliver() {
+        guard !isDelivering else { return }
+        isDelivering = true
+        defer { isDelivering = false }
+        do throws(PacketError) {
+            while !isPaused, !isClosed, try processNextPacket() {}
+        } catch {
+            end(.lost(error.description))
+        }
+    }
+
+    private func processNextPacket() throws(PacketError) -> Bool {
+        guard let more else { return try packets.next { payload, _ in self.process(payload) } != nil }
+        let took: Void? = try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax) { piece in
+            if piece.isFirst { self.process(piece.bytes) } else if !more(piece.bytes, piece.isLast) { self.pause() }
+        }
+        return took != nil
+    }
+
+    private func process(_ payload: UnsafeRawBufferPointer) {
+        let action = dump.received(payload)
+        if case .event(let range, let wantsAck) = action {
+            if !event(UnsafeRawBufferPointer(rebasing: payload[range]), wantsAck) { pause() }
+        } else {
+            perform(action)
+        }
+    }
+
+    private func perform(_ action: BinlogDump.Action) {
+        switch action {
+        case .send(let bytes): channel?.write(bytes)
+        case .event: break
+        case .failed(let error):
+            let message = "\(error.code) \(error.message)"
+            // Other read failures use this code too. The two messages about a missing position both mention the GTID.
+            end(error.code == Self.positionError && error.message.contains("GTID") ? .positionGone(message) : .refused(message))
+        case .ended: end(.lost("the database ended the dump"))
+        case .disconnect: end(.lost("the database sent a malformed binlog stream"))
+        }
+    }
+
+    /// Sends a semi-sync acknowledgement, which releases the commits up to these binlog coordinates.
+    package func acknowledge(_ place: BinlogCoordinates) { channel?.write(BinlogDump.ack(file: place.file, position: place.offset)) }
+
+    /// Stops delivering events until `resume()`.
+    package func pause() {
+        isPaused = true
+        channel?.pauseReading()
+    }
+
+    /// Resumes delivery after `event` returned false.
+    package func resume() {
+        guard isPaused else { return }
+        isPaused = false
+        deliver()
+        if !isPaused, !isClosed { channel?.resumeReading() }
+    }
+
+    package func inputEnded() { end(.lost("the database closed the connection")) }
+    package func drained() {}
+    package func ended(_ end: ChannelEnd) { self.end(.lost("the connection to the database ended")) }
+
+    private func end(_ how: BinlogReaderEnd) {
+        let ended = self.ended
+        close()
+        ended?(how)
+    }
+
+    /// Stops reading. `ended` is not called afterwards.
+    package func close() {
+        isClosed = true
+        ended = nil
+        opening?.cancel()
+        opening = nil
+        channel?.close()
+        channel = nil
+    }
+}

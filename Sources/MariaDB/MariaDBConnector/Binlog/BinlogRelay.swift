@@ -1,0 +1,146 @@
+package import ClusterModel
+package import EventLoop
+package import MySQLProtocol
+
+/// Receives the packets of a relayed binlog dump.
+package protocol BinlogRelayOwner: AnyObject {
+    /// Receives a piece of a packet's payload. Returns false to pause until `resume()`.
+    func relayed(_ piece: PayloadChunk) -> Bool
+    /// Called before each transaction. Returns false to hold the transaction back until `resume()`.
+    func mayBegin(_ transaction: GTID) -> Bool
+    /// Called when the dump ends. The error is nil if the database ended it.
+    func relayEnded(_ error: DatabaseError?)
+}
+
+/// Relays a database's binlog to an external replica, using the replica's own dump request. Packets are forwarded unmodified.
+package final class BinlogRelay: ChannelHandler {
+    private static let wholeBytesMax = 64 << 10
+
+    private let dump: [UInt8]
+    private weak var owner: (any BinlogRelayOwner)?
+    private var packets = PacketReader(payloadBytesMax: BinlogDump.payloadBytesMax)
+    private var opening: ConnectAttempt?
+    private var channel: Channel?
+    private var isRegistered = false
+    private var isPaused = false
+    private var isDelivering = false
+    /// The event that is held back until `resume()`.
+    private var held: [UInt8]?
+    private var filter = DumpFilter()
+    private var isDropping = false
+    /// The annotation event with the text of the statement whose row events follow.
+    private var annotation: [UInt8]?
+
+    /// - Parameters:
+    ///   - target: uses the replica's own account, so the database checks its privileges.
+    ///   - registration, dump: the replica's commands as complete payloads. A client that only reads the binlog sends no registration.
+    package init(
+        _ loop: EventLoop, _ target: DatabaseTarget, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8],
+        for owner: any BinlogRelayOwner
+    ) {
+        (self.dump, self.owner) = (dump, owner)
+        var target = target
+        target.setup += variables.statements
+        opening = MariaDBConnection.open(loop, target, for: self) { this, result in
+            this.opening = nil
+            switch result {
+            case .failure(let error): this.end(error)
+            case .success(let connection):
+                let channel = connection.handOver(to: this)
+                this.channel = channel
+                if let registration { return channel.write(PacketWriter.framed(registration, sequence: 0)) }
+                this.beginDump()
+            }
+        }
+    }
+
+    package func received(_ bytes: UnsafeRawBufferPointer) {
+        packets.append(bytes)
+        deliver()
+    }
+
+    private func deliver() {
+        guard !isDelivering else { return }
+        isDelivering = true
+        defer { isDelivering = false }
+        do throws(PacketError) {
+            while !isPaused, channel != nil, try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax, { process($0) }) != nil {}
+        } catch {
+            end(.malformed)
+        }
+    }
+
+    private func process(_ piece: PayloadChunk) {
+        guard isRegistered else { return registered(piece.bytes) }
+        if piece.isFirst, let next = DumpFilter.transaction(in: piece.bytes), !(owner?.mayBegin(next) ?? false) {
+            held = [UInt8](piece.bytes)
+            return pause()
+        }
+        if piece.isFirst {
+            switch filter.judge(piece.bytes) {
+            case .send: isDropping = false
+            case .drop: (isDropping, annotation) = (true, nil)
+            case .hold:
+                // The event carries the statement's text. A long one is forwarded as it arrives.
+                isDropping = false
+                if piece.isLast { return annotation = [UInt8](piece.bytes) }
+            }
+        }
+        if isDropping { return }
+        if let text = annotation {
+            annotation = nil
+            _ = forward(text)
+        }
+        if !(owner?.relayed(piece) ?? false) { pause() }
+    }
+
+    /// Forwards a complete payload that was held back.
+    private func forward(_ event: [UInt8]) -> Bool {
+        event.withUnsafeBytes { owner?.relayed(PayloadChunk(bytes: $0, packetBytes: $0.count, isFirst: true, isLast: true)) ?? false }
+    }
+
+    private func registered(_ payload: UnsafeRawBufferPointer) {
+        if let error = ERRPacket(payload: payload) { return end(DatabaseError(error)) }
+        beginDump()
+    }
+
+    private func beginDump() {
+        isRegistered = true
+        channel?.write(PacketWriter.framed(dump, sequence: 0))
+    }
+
+    private func pause() {
+        isPaused = true
+        channel?.pauseReading()
+    }
+
+    package func resume() {
+        guard isPaused else { return }
+        isPaused = false
+        if let event = held {
+            held = nil
+            guard forward(event) else { return pause() }
+        }
+        deliver()
+        if !isPaused { channel?.resumeReading() }
+    }
+
+    package func drained() {}
+    package func inputEnded() { end(nil) }
+    package func ended(_ end: ChannelEnd) { if channel != nil { self.end(nil) } }
+
+    private func end(_ error: DatabaseError?) {
+        let owner = self.owner
+        close()
+        owner?.relayEnded(error)
+    }
+
+    package func close() {
+        owner = nil
+        opening?.cancel()
+        opening = nil
+        let old = channel
+        channel = nil
+        old?.close()
+    }
+}

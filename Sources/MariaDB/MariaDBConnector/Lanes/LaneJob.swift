@@ -1,0 +1,88 @@
+package import ClusterModel
+import EventLoop
+package import MySQLProtocol
+
+/// Consecutive statements of one session. They run on the same lane so that their replies stay in order.
+package final class LaneJob: ResultSink {
+    package struct Statement {
+        let sql: [UInt8]
+        let form: StatementForm
+        let sink: any ResultSink<DatabaseError>
+
+        package init(_ sql: [UInt8], as form: StatementForm = .text, _ sink: any ResultSink<DatabaseError>) {
+            (self.sql, self.form, self.sink) = (sql, form, sink)
+        }
+    }
+
+    let statements: [Statement]
+    private var answered = 0
+    /// Called if no connection is available for the job.
+    let refused: (PoolError) -> Void
+    /// Called when a statement completes, before its sink is notified.
+    var whenOver: (() -> Void)?
+    /// The index of the statement that stalled a lane.
+    package private(set) var stalled: Int?
+    /// Whether the lane was idle when the job started, so that the first statement's latency includes no queueing.
+    package internal(set) var startedOnIdleLane = false
+    private(set) var isAbandoned = false
+    /// The connection to resume after a sink has paused the rows.
+    var connection: MariaDBConnection?
+
+    package init(_ statements: [Statement], refused: @escaping (PoolError) -> Void) {
+        self.statements = statements
+        self.refused = refused
+    }
+
+    func hasStalled() { stalled = answered }
+
+    /// Records that no client waits for the job. If the job stalls, it is killed in the database.
+    package func abandon() { isAbandoned = true }
+
+    /// Resumes delivery after the sink paused it.
+    package func resume() { connection?.resume() }
+
+    private var sink: any ResultSink<DatabaseError> { statements[answered].sink }
+
+    package func columns(_ columns: [ColumnDefinition]) { sink.columns(columns) }
+
+    package func row(_ row: borrowing ResultRow) { sink.row(row) }
+    package var isFull: Bool { answered < statements.count && sink.isFull }
+
+    package var acceptsPieces: Bool { sink.acceptsPieces }
+
+    package func piece(_ piece: PayloadChunk) { sink.piece(piece) }
+
+    package func ended(_ summary: ResultEnd) {
+        // The statement was not a plain read, so the connection can no longer serve as a lane.
+        if summary.changedSession || summary.position != nil { connection?.isTainted = true }
+        let sink = sink
+        if !summary.more { over() }
+        sink.ended(summary)
+    }
+
+    package func failed(_ error: DatabaseError) {
+        let sink = sink
+        over()
+        sink.failed(error)
+    }
+
+    private func over() {
+        let whenOver = self.whenOver
+        answered += 1
+        if answered == statements.count {
+            self.whenOver = nil
+            connection = nil
+        }
+        whenOver?()
+    }
+}
+
+/// Discards the reply to a statement that was rerun on another lane.
+final class DroppedReply: ResultSink {
+    private let over: () -> Void
+    init(over: @escaping () -> Void) { self.over = over }
+
+    var acceptsPieces: Bool { true }
+    func ended(_ summary: ResultEnd) { if !summary.more { over() } }
+    func failed(_ error: DatabaseError) { over() }
+}

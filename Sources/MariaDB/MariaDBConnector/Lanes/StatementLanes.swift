@@ -1,0 +1,81 @@
+package import EventLoop
+
+/// The limits for lanes. A lane is a connection on which the statements of several sessions are pipelined.
+package struct LaneLimits: Sendable {
+    /// The maximum number of lanes per account and database, not counting stalled ones.
+    package var lanesMax = 4
+    /// The number of lanes that are filled first. A lane with few statements saves fewer wake-ups.
+    package var lanesPreferred = 2
+    /// The number of statements in flight on each preferred lane before the other lanes are used.
+    package var crowdedAt = 32
+    /// The maximum number of statements in flight on one lane.
+    package var depthMax = 64
+    /// A lane is stalled if it completes no statement for this long. Detection takes up to twice as long.
+    package var stallMs = 50
+
+    package init() {}
+}
+
+/// Pipelines the short reads of many sessions over a few connections (lanes), which saves the database and the node most of their wake-ups.
+///
+/// The server replies in order, so a slow statement blocks those behind it. Callers submit only statements that were fast before. If one
+/// stalls its lane anyway, it keeps that lane and the others are rerun elsewhere. A statement can thus run twice and must have no side
+/// effects.
+package final class StatementLanes {
+    private struct Key: Hashable {
+        let account: DatabaseAccount?
+        let database: [UInt8]?
+    }
+
+    private let loop: EventLoop
+    private let pool: ConnectionPool
+    private let limits: LaneLimits
+    private let budget: PoolBudget
+    private var groups: [Key: LaneGroup] = [:]
+    /// Caches the last lookup, because sessions rarely change their account or database.
+    private var last: (key: Key, group: LaneGroup)?
+
+    package init(_ loop: EventLoop, _ pool: ConnectionPool, limits: LaneLimits = LaneLimits()) {
+        self.loop = loop
+        self.pool = pool
+        self.limits = limits
+        budget = pool.budget
+    }
+
+    /// Whether a lane exists for this account and database, or can be opened. Lanes use at most a quarter of the pool.
+    package func isOpen(account: DatabaseAccount?, database: [UInt8]?) -> Bool {
+        guard pool.waiting == 0 else { return false }
+        if budget.hasRoomForLane { return true }
+        let key = Key(account: account, database: database)
+        return (last?.key == key ? last?.group : groups[key])?.hasLane ?? false
+    }
+
+    /// Runs a job on a lane of `account` (nil for the pool's default account) and `database`.
+    package func run(_ job: LaneJob, account: DatabaseAccount?, database: [UInt8]?) {
+        pool.checkPrivilegeGeneration()
+        group(Key(account: account, database: database)).add(job)
+    }
+
+    private func group(_ key: Key) -> LaneGroup {
+        if let last, last.key == key { return last.group }
+        let group = groups[key] ?? LaneGroup(loop, pool, limits, budget, account: key.account, database: key.database)
+        groups[key] = group
+        last = (key, group)
+        return group
+    }
+
+    /// Releases each lane as soon as it is idle. Used at shutdown and when the connection setup changes.
+    package func retire() {
+        for group in groups.values { group.retire() }
+        groups = [:]
+        last = nil
+    }
+
+    /// Releases the lanes that were not used since the last call.
+    package func trim() {
+        for (key, group) in groups where group.trim() {
+            groups[key] = nil
+            if last?.key == key { last = nil }
+        }
+    }
+}

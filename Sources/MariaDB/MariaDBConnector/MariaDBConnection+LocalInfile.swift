@@ -1,0 +1,15 @@
+import EventLoop
+import MySQLProtocol
+
+/// Forwards a client's file to a running LOAD DATA LOCAL statement.
+extension MariaDBConnection {
+    /// Sends the next chunk of the file. An empty chunk marks the end.
+    package func send(file bytes: [UInt8]) {
+        guard isReadingFile else { return }
+        isReadingFile = !bytes.isEmpty
+        bytes.withUnsafeBytes { bytes in channel.write { PacketWriter.frame(bytes, sequence: &fileSequence, into: &$0) } }
+    }
+
+    /// Whether the send buffer is full. `onSendBufferDrained` is called when there is room again.
+    package var isFull: Bool { channel.isFull }
+}

@@ -1,0 +1,395 @@
+package import EventLoop
+import MySQLProtocol
+
+/// A pool of connections to the node's database, shared by sessions that keep no state in them.
+///
+/// The connections of all accounts and all event loops count against one limit, and no account or loop can exhaust it: see `PoolBudget` and
+/// `PoolShares`. While the database is down, callers wait and the pool retries with exponential backoff.
+package final class ConnectionPool {
+    let loop: EventLoop
+    private let killing: QueryKiller
+    package var limits: PoolLimits { didSet { budget.connectionsMax = limits.connectionsMax } }
+    package let budget: PoolBudget
+    /// This pool's index in `budget`.
+    var number = 0
+    /// Whether this pool has reported to `budget` that its callers are waiting.
+    private var hasBlockedWaiters = false
+    /// The connection parameters, including the default account. Nil while the database is known to be down.
+    var target: DatabaseTarget?
+    private var idle = IdleConnections()
+    private var queue = PoolQueue() { didSet { countWaiters() } }
+    private var countedWaiters = 0
+    var proofs: [PendingLogin] = []
+    private var lastTicket: UInt64 = 0
+    private var droppedMs = 0
+    let retry: ReconnectBackoff
+    var isClosed = false
+    private let rights: PrivilegeGeneration
+    /// The privilege generation when this pool last checked it.
+    var privilegeGeneration: UInt64
+    /// Called when privileges have changed. Connections that are currently shared must not run further statements.
+    package var retired: (() -> Void)?
+    /// Called when callers on any loop are waiting and no idle connection can be closed for them. Holders should release what they can.
+    package var lacking: (() -> Void)?
+    /// The number of connections that callers hold, on all loops.
+    package var inUse: Int { budget.inUse }
+    package var waiting: Int { queue.count }
+    /// Whether a caller on any loop is waiting for a free connection slot.
+    package var isLacking: Bool { hasBlockedWaiters || budget.needsSlot(besides: number) }
+
+    /// - Parameters:
+    ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
+    ///   - rights: the privilege generation, also shared with the other pools.
+    package init(_ loop: EventLoop, limits: PoolLimits, budget: PoolBudget? = nil, rights: PrivilegeGeneration = PrivilegeGeneration()) {
+        self.loop = loop
+        self.limits = limits
+        self.budget = budget ?? PoolBudget(connectionsMax: limits.connectionsMax)
+        self.rights = rights
+        privilegeGeneration = rights.value
+        killing = QueryKiller(loop)
+        retry = ReconnectBackoff(loop)
+        number = self.budget.join(look: loop.callback { [weak self] in self?.wakeUp() })
+        trimLater()
+    }
+
+    private func countWaiters() {
+        guard queue.count != countedWaiters else { return }
+        budget.wait(queue.count - countedWaiters)
+        countedWaiters = queue.count
+    }
+
+    /// Sets the target when the database is up, or nil when it is down, and closes the idle connections.
+    /// - Parameter administrator: an account that may kill any connection. Pass nil if all connections use the target's account.
+    package func use(_ target: DatabaseTarget?, administrator: DatabaseAccount? = nil) {
+        self.target = target
+        var killer = target
+        if let administrator { killer?.account = administrator }
+        killing.use(killer)
+        closeIdle()
+        retry.startOver()
+        openForWaiters()
+    }
+
+    /// Invalidates all open connections because privileges may have changed. Connections in use are closed when they are released.
+    package func privilegesChanged() {
+        rights.changed()
+        checkPrivilegeGeneration()
+    }
+
+    /// Checks whether privileges have changed, possibly through a statement on another loop.
+    package func checkPrivilegeGeneration() {
+        let age = rights.value
+        guard age != privilegeGeneration else { return }
+        privilegeGeneration = age
+        closeIdle()
+        retired?()
+        openForWaiters()
+    }
+
+    // MARK: Acquiring and releasing
+
+    /// Provides an idle connection of `account` (nil for the default account), preferably the one with ID `preferred`, then one that is in
+    /// `database`. Otherwise opens one or waits. If `done` is called before this method returns, the ticket is void.
+    package func acquire(
+        account: DatabaseAccount?, database: [UInt8]?, preferred: UInt?,
+        done: @escaping (Result<MariaDBConnection, PoolError>) -> Void
+    ) -> PoolTicket? {
+        guard !isClosed else {
+            done(.failure(.closed))
+            return nil
+        }
+        checkPrivilegeGeneration()
+        if queue.isEmpty || queue.opening == 0, let wanted = account ?? target?.account, mayAcquire(wanted),
+            let connection = removeIdle(wanted, database, preferred)
+        {
+            use(connection)
+            done(.success(connection))
+            return nil
+        }
+        guard queue.count < limits.waitersMax else {
+            done(.failure(.exhausted(connectionsMax: limits.connectionsMax)))
+            return nil
+        }
+        let ticket = nextTicket()
+        let timer = loop.after(milliseconds: limits.waitMs) { [weak self] in self?.waitedTooLong(ticket) }
+        queue.add(PoolWaiter(ticket: ticket, account: account, database: database, timer: timer, done: done))
+        openForWaiters()
+        return ticket
+    }
+
+    func nextTicket() -> PoolTicket {
+        lastTicket += 1
+        return PoolTicket(number: lastTicket)
+    }
+
+    /// Cancels the wait without calling its `done`.
+    package func cancel(_ ticket: PoolTicket) {
+        guard let waiter = queue.remove(ticket) else { return }
+        loop.cancel(waiter.timer)
+        if hasBlockedWaiters { openForWaiters() }
+    }
+
+    /// Whether a connection of `account` (nil for the default) used `database` in the last second, which shows that it exists and is
+    /// accessible.
+    package func wasRecentlyUsed(in database: [UInt8], _ account: DatabaseAccount?) -> Bool {
+        checkPrivilegeGeneration()
+        let sinceMs = max(EventLoop.nowMs() - Self.recentMs, droppedMs)
+        return (account ?? target?.account).map { idle.has($0, in: database, sinceMs: sinceMs) } ?? false
+    }
+
+    private static let recentMs = 1000
+
+    /// Records that a database may have been dropped.
+    package func databaseDropped() { droppedMs = EventLoop.nowMs() }
+
+    /// Resets a connection that its session keeps to the state of a newly opened one.
+    package func renew(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        connection.target.setup = target?.setup ?? connection.target.setup
+        connection.target.account.options.sqlMode = nil
+        connection.renew(done: done)
+    }
+
+    /// Returns a connection to the pool. The connection must hold no session state.
+    package func release(_ connection: MariaDBConnection) { addToPool(connection) }
+
+    /// Whether the connection was opened for the current endpoint, node role and privilege generation.
+    package func isCurrent(_ connection: MariaDBConnection) -> Bool {
+        connection.isOpen && connection.privilegeGeneration == privilegeGeneration && connection.target.endpoint == target?.endpoint
+            && connection.target.setup == target?.setup
+    }
+
+    /// - Parameter isNew: the connection was just opened for a waiter of this pool, which gets it even if other pools are waiting by now.
+    private func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
+        checkPrivilegeGeneration()
+        unuse(connection)
+        // The node's role, and with it the setup statements, may have changed since the connection was opened.
+        guard connection.isIdle, !isClosed, isCurrent(connection), let target else {
+            close(connection)
+            return openForWaiters()
+        }
+        if let waiter = queue.waiters.first(where: { matches(connection, $0, target) }), isNew || mayAcquire(connection.target.account) {
+            // An earlier login request needs this slot for a connection of its own.
+            guard proofs.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true || budget.free > 1 else {
+                close(connection)
+                return openForWaiters()
+            }
+            hand(connection, to: waiter)
+        } else if budget.needsSlot(besides: number) {
+            close(connection)
+            openForWaiters()
+        } else {
+            connection.lostWhileIdle = { [weak self, unowned connection] in
+                self?.idle.remove(connection)
+                self?.budget.releaseSlot()
+            }
+            idle.add(connection)
+            openForWaiters()
+        }
+    }
+
+    /// Closes a connection that cannot be reused and frees its slot.
+    package func discard(_ connection: MariaDBConnection) {
+        unuse(connection)
+        close(connection)
+        openForWaiters()
+    }
+
+    /// Frees the slot of a connection whose statement no client waits for, without closing it. The caller must close the connection.
+    package func letGo(_ connection: MariaDBConnection) {
+        unuse(connection)
+        budget.releaseSlot()
+        openForWaiters()
+    }
+
+    /// Resets the tainted idle connections of a session that has ended, so that leftovers, such as a function's lock, are released now.
+    package func renewIdle(leftBy session: UInt64) {
+        for connection in idle.extractAll(where: { connection, _ in connection.isTainted && connection.lastUser == session }) {
+            connection.lostWhileIdle = nil
+            connection.isReserved = false
+            use(connection)
+            connection.renew { [weak self] result in
+                if case .success = result { self?.release(connection) } else { self?.discard(connection) }
+            }
+        }
+        idle.leave(by: session)
+    }
+
+    private func removeIdle(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?) -> MariaDBConnection? {
+        let connection = idle.take(account, database, preferred, sparing: budget.hasFreeSlot)
+        connection?.lostWhileIdle = nil
+        return connection
+    }
+
+    /// A connection cannot leave its default database, so a caller without a database needs a connection without one.
+    private func matches(_ connection: MariaDBConnection, _ waiter: PoolWaiter, _ target: DatabaseTarget) -> Bool {
+        (waiter.account ?? target.account) == connection.target.account && (waiter.database != nil || connection.database == nil)
+    }
+
+    private func hand(_ connection: MariaDBConnection, to waiter: PoolWaiter) {
+        _ = queue.remove(waiter.ticket)
+        loop.cancel(waiter.timer)
+        connection.lostWhileIdle = nil
+        use(connection)
+        waiter.done(.success(connection))
+    }
+
+    /// Fails a waiting request with an error that names the cause of the wait.
+    package func waitedTooLong(_ ticket: PoolTicket) {
+        let error = target == nil || retry.error != nil ? PoolError.databaseDown(retry.error) : .exhausted(connectionsMax: limits.connectionsMax)
+        if let waiter = queue.remove(ticket) {
+            loop.cancel(waiter.timer)
+            defer { if hasBlockedWaiters { openForWaiters() } }
+            guard case .exhausted = error, let account = waiter.account, budget.free > 0, !budget.isFree(want(account)) else {
+                return waiter.done(.failure(error))
+            }
+            waiter.done(.failure(.accountFull(connections: budget.share(of: account.owner), of: limits.connectionsMax)))
+        } else if let index = proofs.firstIndex(where: { $0.ticket == ticket }) {
+            let proof = proofs.remove(at: index)
+            if hasBlockedWaiters { openForWaiters() }
+            proof.done(.failure(error))
+        }
+    }
+
+    // MARK: Shares
+
+    private func want(_ account: DatabaseAccount) -> PoolSlotAllocator.SlotRequest {
+        PoolSlotAllocator.SlotRequest(account: account.owner, isDefault: account.owner == target?.account)
+    }
+    private func mayAcquire(_ account: DatabaseAccount) -> Bool { budget.mayAcquire(want(account), number) }
+
+    func use(_ connection: MariaDBConnection) { budget.use(number, connection.target.account.owner, 1) }
+    func unuse(_ connection: MariaDBConnection) { budget.use(number, connection.target.account.owner, -1) }
+
+    // MARK: Opening
+
+    /// Called when a slot has become free, or when another loop's callers need the slot of an idle connection.
+    private func wakeUp() {
+        budget.looks(number)
+        if budget.needsSlot(besides: number) { if let oldest = idle.extractOldest() { close(oldest) } else { lacking?() } }
+        openForWaiters()
+    }
+
+    func openForWaiters() {
+        // Drop connections with stale privileges before any is handed out.
+        checkPrivilegeGeneration()
+        var lacks = serveWaiters()
+        while !lacks.isEmpty, budget.note(lacks, of: number) { lacks = serveWaiters() }
+        if lacks.isEmpty, hasBlockedWaiters { _ = budget.note([], of: number) }
+        hasBlockedWaiters = !lacks.isEmpty
+        if hasBlockedWaiters { lacking?() }
+    }
+
+    /// Serves as many waiters as possible and returns the needs of the remaining ones.
+    private func serveWaiters() -> [PoolSlotAllocator.SlotRequest] {
+        guard let target, !isClosed else { return [] }
+        // An attempt can fail synchronously and start the backoff.
+        while !retry.isOn {
+            // Probe an unreachable database with a single attempt instead of one per waiter.
+            let isTrying = retry.error != nil && queue.opening > 0
+            let (waiter, lacking) = isTrying ? (nil, []) : queue.next(target.account, mayAcquire: mayAcquire, hasFree: { budget.free > 0 })
+            let login = PoolSlotAllocator.SlotRequest(account: nil)
+            let proof = proofs.first.flatMap { budget.mayAcquire(login, number) ? $0 : nil }
+            // Logins and waiters are served in order of arrival.
+            if let proof, waiter.map({ proof.ticket.number < $0.ticket.number }) ?? true {
+                guard acquireSlotEvictingIdle() else { return [login] }
+                proofs.removeFirst()
+                prove(proof, target)
+            } else if let waiter {
+                let account = waiter.account ?? target.account
+                // This connection was left idle for another loop, which no longer needs its slot.
+                if let connection = removeIdle(account, waiter.database, nil) {
+                    hand(connection, to: waiter)
+                } else {
+                    guard acquireSlotEvictingIdle() else { return [want(account)] }
+                    open(account, target)
+                }
+            } else {
+                return lacking.map(want) + (proofs.isEmpty ? [] : [login])
+            }
+        }
+        return []
+    }
+
+    /// Acquires a slot for a new connection, closing idle connections if necessary.
+    private func acquireSlotEvictingIdle() -> Bool {
+        while !budget.acquireSlot() {
+            guard let oldest = idle.extractOldest() else { return false }
+            close(oldest)
+        }
+        return true
+    }
+
+    private func close(_ connection: MariaDBConnection) {
+        connection.close()
+        budget.releaseSlot()
+    }
+
+    private func open(_ account: DatabaseAccount, _ target: DatabaseTarget) {
+        var target = target
+        target.account = account
+        queue.opens(account)
+        budget.use(number, account.owner, 1)
+        let age = privilegeGeneration
+        MariaDBConnection.open(loop, target, for: self) { $0.opened($1, account, age) }
+    }
+
+    private func opened(_ result: Result<MariaDBConnection, DatabaseError>, _ account: DatabaseAccount, _ age: UInt64) {
+        queue.opened(account)
+        budget.use(number, account.owner, -1)
+        if case .failure = result { budget.releaseSlot() }
+        switch result {
+        case .success(let connection):
+            connection.privilegeGeneration = age
+            retry.reached()
+            use(connection)
+            addToPool(connection, isNew: true)
+        case .failure(let error) where error.isUnreachable: retryLater(error)
+        case .failure(let error):
+            if let waiter = queue.removeFirst(where: { ($0.account ?? target?.account) == account }) {
+                loop.cancel(waiter.timer)
+                waiter.done(.failure(.refused(error)))
+            }
+            openForWaiters()
+        }
+    }
+
+    func retryLater(_ error: DatabaseError) { retry.failed(error) { [weak self] in self?.openForWaiters() } }
+
+    // MARK: Killing statements
+
+    /// Sends `KILL` for a connection over a separate connection, without waiting for the result.
+    package func kill(_ connectionID: UInt) { killing.kill(connectionID) }
+
+    // MARK: Closing
+
+    /// Closes the idle connections of `account`, or all of them if it is nil.
+    func closeIdle(of account: DatabaseAccount? = nil) {
+        for connection in idle.extractAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
+    }
+
+    private func trimLater() {
+        loop.after(milliseconds: max(1000, limits.idleMs / 4)) { [weak self] in
+            guard let self, !self.isClosed else { return }
+            let old = EventLoop.nowMs() - self.limits.idleMs
+            for connection in self.idle.extractAll(where: { _, sinceMs in sinceMs < old }) { self.close(connection) }
+            self.trimLater()
+        }
+    }
+
+    /// Closes the idle connections and fails all waiters. Callers must still release the connections that they hold.
+    package func close() {
+        isClosed = true
+        closeIdle()
+        retry.end()
+        for waiter in queue.removeAll() {
+            loop.cancel(waiter.timer)
+            waiter.done(.failure(.closed))
+        }
+        let proofs = self.proofs
+        self.proofs = []
+        for proof in proofs {
+            loop.cancel(proof.timer)
+            proof.done(.failure(.closed))
+        }
+    }
+}

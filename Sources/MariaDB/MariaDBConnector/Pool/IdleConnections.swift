@@ -1,0 +1,56 @@
+import EventLoop
+
+/// A pool's idle connections, in the order in which they were released.
+struct IdleConnections {
+    private struct Entry {
+        let connection: MariaDBConnection
+        let sinceMs: Int
+    }
+
+    private var entries: [Entry] = []
+
+    var isEmpty: Bool { entries.isEmpty }
+    var count: Int { entries.count }
+
+    func has(_ account: DatabaseAccount, in database: [UInt8], sinceMs: Int) -> Bool {
+        entries.contains { $0.sinceMs > sinceMs && $0.connection.target.account == account && $0.connection.database == database }
+    }
+
+    mutating func add(_ connection: MariaDBConnection) { entries.append(Entry(connection: connection, sinceMs: EventLoop.nowMs())) }
+
+    mutating func remove(_ connection: MariaDBConnection) { entries.removeAll { $0.connection === connection } }
+
+    mutating func extractOldest() -> MariaDBConnection? { entries.isEmpty ? nil : entries.removeFirst().connection }
+
+    /// Removes and returns a connection of `account`: the one with ID `preferred`, else one in `database`, else one that can switch to it.
+    /// The most recently used one is chosen, so that the others expire.
+    /// - Parameter sparing: skips reserved connections, except the preferred one.
+    mutating func take(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?, sparing: Bool) -> MariaDBConnection? {
+        let index =
+            // A session can run statements under two accounts, so its preferred connection may belong to the other account.
+            entries.lastIndex {
+                $0.connection.connectionID == preferred && $0.connection.target.account == account
+                    && (database != nil || $0.connection.database == nil)
+            }
+            ?? entries.lastIndex {
+                $0.connection.target.account == account && $0.connection.database == database && !(sparing && $0.connection.isReserved)
+            }
+            ?? entries.lastIndex {
+                $0.connection.target.account == account && (database != nil || $0.connection.database == nil)
+                    && !(sparing && $0.connection.isReserved)
+            }
+        return index.map { entries.remove(at: $0).connection }
+    }
+
+    /// Clears the reservation and the last user of the connections that `session` used last, because that session has ended.
+    func leave(by session: UInt64) {
+        for entry in entries where entry.connection.lastUser == session { (entry.connection.isReserved, entry.connection.lastUser) = (false, 0) }
+    }
+
+    mutating func extractAll(where isGoing: (MariaDBConnection, _ sinceMs: Int) -> Bool) -> [MariaDBConnection] {
+        let going = entries.filter { isGoing($0.connection, $0.sinceMs) }
+        guard !going.isEmpty else { return [] }
+        entries.removeAll { isGoing($0.connection, $0.sinceMs) }
+        return going.map(\.connection)
+    }
+}

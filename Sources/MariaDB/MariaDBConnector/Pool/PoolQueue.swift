@@ -1,0 +1,54 @@
+/// A pool's waiting callers, in order of arrival, and the connections that are being opened for them.
+struct PoolQueue {
+    private(set) var waiters: [PoolWaiter] = []
+    private(set) var opening = 0
+    private var beingOpened: [DatabaseAccount: Int] = [:]
+
+    var isEmpty: Bool { waiters.isEmpty }
+    var count: Int { waiters.count }
+
+    mutating func add(_ waiter: PoolWaiter) { waiters.append(waiter) }
+    mutating func remove(_ ticket: PoolTicket) -> PoolWaiter? { removeFirst { $0.ticket == ticket } }
+    mutating func removeFirst(where isMeant: (PoolWaiter) -> Bool) -> PoolWaiter? {
+        waiters.firstIndex(where: isMeant).map { waiters.remove(at: $0) }
+    }
+
+    mutating func removeAll() -> [PoolWaiter] {
+        defer { waiters = [] }
+        return waiters
+    }
+
+    mutating func opens(_ account: DatabaseAccount) {
+        opening += 1
+        beingOpened[account, default: 0] += 1
+    }
+
+    mutating func opened(_ account: DatabaseAccount) {
+        opening -= 1
+        beingOpened[account] = beingOpened[account].flatMap { $0 > 1 ? $0 - 1 : nil }
+    }
+
+    /// If no account can have a connection, the search stops after this many waiters.
+    private static let refusedMax = 256
+
+    /// Returns the first waiter that has no connection attempt yet and whose account may have one, or else the accounts that must wait.
+    /// - Parameter hasFree: whether any account may have a connection.
+    func next(_ ownAccount: DatabaseAccount, mayAcquire: (DatabaseAccount) -> Bool, hasFree: () -> Bool) -> (
+        waiter: PoolWaiter?, lacking: [DatabaseAccount]
+    ) {
+        guard opening < waiters.count else { return (nil, []) }
+        var served = beingOpened
+        var refused: [DatabaseAccount] = []
+        for (index, waiter) in waiters.enumerated() {
+            let account = waiter.account ?? ownAccount
+            if let others = served[account], others > 0 {
+                served[account] = others - 1
+            } else if !refused.contains(account) {
+                if mayAcquire(account) { return (waiter, []) }
+                refused.append(account)
+            }
+            if index >= Self.refusedMax, !refused.isEmpty, !hasFree() { break }
+        }
+        return (nil, refused)
+    }
+}

@@ -1,0 +1,36 @@
+import EventLoop
+
+/// A queued request to authenticate an account with a new login.
+struct PendingLogin {
+    let ticket: PoolTicket
+    let account: DatabaseAccount
+    /// A statement without side effects to run after the login.
+    let question: String?
+    let timer: TimerID
+    /// Set if the client answers the server's challenges itself.
+    var relay: (any LoginRelay)?
+    /// Receives the result of the login.
+    let done: (Result<VerifiedLogin, PoolError>) -> Void
+}
+
+/// A login that the server accepted.
+package struct VerifiedLogin {
+    /// The account with which further connections can be opened.
+    package let account: DatabaseAccount
+    /// The error of the check statement, or nil if it succeeded or there was none.
+    let answer: DatabaseError?
+    /// The login's own connection, if the pool cannot open another like it. The caller owns it.
+    package let connection: MariaDBConnection?
+    /// Whether only the password decides the login: the account has no resource limit, expiry or certificate requirement.
+    package let isByPasswordAlone: Bool
+}
+
+/// A caller that is waiting for a connection.
+struct PoolWaiter {
+    let ticket: PoolTicket
+    /// Nil for the target's default account.
+    let account: DatabaseAccount?
+    let database: [UInt8]?
+    let timer: TimerID
+    let done: (Result<MariaDBConnection, PoolError>) -> Void
+}

@@ -1,0 +1,168 @@
+import Glibc
+
+/// The supervision loop of one private server. It runs on the thread that spawns the server, because the server dies with that thread.
+struct ServerSupervisor {
+    /// An upper bound for startup, far beyond any expected crash recovery.
+    private static let startTimeoutMsMax: UInt64 = 3_600_000
+    private static let probeEveryMs: UInt64 = 25
+
+    private(set) var options: PrivateServerOptions
+    let stop: StopRequest
+    let report: (ServerEvent) -> Void
+    private var restarts = RestartPolicy()
+
+    /// How one run of the server ended.
+    private enum RunEnd {
+        case stopped
+        case exited(how: String, lastLogLines: [String], healthyMs: UInt64)
+    }
+
+    init(options: PrivateServerOptions, stop: StopRequest, report: @escaping (ServerEvent) -> Void) {
+        self.options = options
+        self.stop = stop
+        self.report = report
+    }
+
+    /// Returns after a stop was requested, the server has exited and the last event has been reported.
+    mutating func run() {
+        do throws(MariaDBServerError) {
+            try supervise()
+        } catch {
+            report(.failed(error))
+            while !stop.wait(ms: 3_600_000) {}
+        }
+        report(.stopped)
+    }
+
+    private mutating func supervise() throws(MariaDBServerError) {
+        if stop.descriptor < 0 { throw .system(trying: "create", path: "an event descriptor", code: EMFILE) }
+        let paths = try ServerPaths(directory: options.directory)
+        try paths.prepare()
+        let lock = try DirectoryLock(paths)
+        defer { withExtendedLifetime(lock) {} }
+        for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) { report(.orphanStopped(pid: pid)) }
+        try SnapshotFiles(paths).recover()
+        while case .exited(let how, let lines, let healthyMs) = try runOnceToleratingErrors(paths) {
+            guard case .restart(let inMs) = restarts.ended(healthyMs: healthyMs) else { throw .startFailed(how: how, lastLogLines: lines) }
+            let isLast = stop.isLast
+            report(
+                .exited(
+                    ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restarts.failuresInARow)))
+            if isLast || stop.wait(ms: inMs) { return }
+        }
+    }
+
+    /// Once the server has been ready, a startup error may be transient (a full disk, a package upgrade), so it is treated like an exit.
+    private mutating func runOnceToleratingErrors(_ paths: ServerPaths) throws(MariaDBServerError) -> RunEnd {
+        do throws(MariaDBServerError) {
+            return try runOnce(paths)
+        } catch {
+            guard restarts.wasEverReady else { throw error }
+            return .exited(how: "could not be started again: \(error)", lastLogLines: [], healthyMs: 0)
+        }
+    }
+
+    private mutating func runOnce(_ paths: ServerPaths) throws(MariaDBServerError) -> RunEnd {
+        let log = try ServerLog(path: paths.log)
+        try System.removeTree(paths.temporary)
+        try System.makeDirectory(paths.temporary)
+        guard try create(paths, log) else { return .stopped }
+        let program = try ProgramSearch.server(named: options.program)
+        let arguments = try Arguments.server(options, paths)
+        try System.writePrivate(paths.accounts, AccountScript.text(for: options.accounts))
+        if let encryption = options.encryption {
+            try System.writePrivate(paths.certificate, encryption.identity)
+            try System.writePrivate(paths.authorities, encryption.authorities)
+        }
+        // The server has read these files by the time it accepts connections.
+        let secrets = [paths.accounts, paths.certificate, paths.authorities]
+        // Also remove the socket of a killed server, which would make the server appear to be running.
+        defer { for path in secrets + [paths.socket] { unlink(path) } }
+        unlink(paths.socket)
+        let child = try ChildProcess(program, arguments, in: paths.data, log: log)
+        report(.starting(pid: child.pid))
+        switch waitUntilReady(child, paths, log) {
+        // SIGTERM during startup makes mariadbd hang permanently. No client has connected yet, so SIGKILL loses nothing.
+        case .stop:
+            child.end(graceMs: 0)
+            return .stopped
+        case .timeout:
+            child.end(graceMs: 0)
+            return .exited(how: "did not accept connections in time and was stopped", lastLogLines: log.lastLines(), healthyMs: 0)
+        case .exit:
+            return .exited(how: child.reap(), lastLogLines: log.lastLines(), healthyMs: 0)
+        case .ready(let version):
+            for path in secrets { unlink(path) }
+            return try monitor(child, version, paths, log)
+        }
+    }
+
+    /// Initializes the server's files if they are missing. Returns false if a stop was requested.
+    private func create(_ paths: ServerPaths, _ log: ServerLog) throws(MariaDBServerError) -> Bool {
+        let files = ServerFiles(paths: paths)
+        try files.removeIncomplete()
+        if files.exist { return !stop.isRequested }
+        // Check for mariadbd first, because the installer would otherwise fail with its own error message.
+        _ = try ProgramSearch.server(named: options.program)
+        let installer = try ProgramSearch.installer(named: options.installProgram)
+        report(.creating)
+        return try files.create(installer: installer, options.extra, log: log, stop: stop)
+    }
+
+    private enum Start {
+        case ready(version: String)
+        case exit, stop, timeout
+    }
+
+    /// Waits for the handshake. The timeout restarts whenever the log grows, which usually means that crash recovery is in progress.
+    private func waitUntilReady(_ child: ChildProcess, _ paths: ServerPaths, _ log: ServerLog) -> Start {
+        let begin = System.monotonicMs()
+        var lastGrowth = begin
+        var bytes = log.bytes
+        var connection: Int32?
+        defer { if let connection { close(connection) } }
+        while true {
+            if connection == nil { connection = Greeting.connect(to: paths.socket) }
+            switch child.wait(stop: stop, readable: connection ?? -1, untilMs: System.monotonicMs() + Self.probeEveryMs) {
+            case .exit: return .exit
+            case .stop: return .stop
+            case .readable:
+                if let open = connection {
+                    if let version = Greeting.version(from: open) { return .ready(version: version) }
+                    close(open)
+                    connection = nil
+                    if stop.wait(ms: Self.probeEveryMs) { return .stop }
+                }
+            case .timeout: break
+            }
+            let now = System.monotonicMs()
+            if log.bytes != bytes { (bytes, lastGrowth) = (log.bytes, now) }
+            if now - lastGrowth > options.startTimeoutMs || now - begin > Self.startTimeoutMsMax { return .timeout }
+        }
+    }
+
+    private mutating func monitor(
+        _ child: ChildProcess, _ version: String, _ paths: ServerPaths, _ log: ServerLog
+    ) throws(MariaDBServerError) -> RunEnd {
+        if let line = log.initFileError() {
+            child.end(graceMs: options.stopTimeoutMs)
+            throw .accountsRefused(line)
+        }
+        restarts.becameReady()
+        // The waiting commits are rolled back. After a later crash, this recovery mode could meet other transactions and refuse to start.
+        options.rollsBack = false
+        report(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
+        let since = System.monotonicMs()
+        while true {
+            switch child.wait(stop: stop, untilMs: .max) {
+            case .exit:
+                let how = child.reap()
+                return .exited(how: how, lastLogLines: log.lastLines(), healthyMs: System.monotonicMs() - since)
+            case .stop:
+                child.end(graceMs: stop.isKill ? 0 : options.stopTimeoutMs)
+                return .stopped
+            case .readable, .timeout: continue
+            }
+        }
+    }
+}

@@ -1,0 +1,18 @@
+import CSystem
+import Glibc
+
+/// An exclusive lock on a data directory's snapshot files. The previous snapshot operation may still be cleaning up when the next one
+/// starts.
+final class SnapshotLock {
+    private let descriptor: Int32
+
+    /// Blocks until the previous holder has finished.
+    init(_ paths: ServerPaths) throws(MariaDBServerError) {
+        try System.makeDirectory(paths.directory)
+        let descriptor = try System.call("open", paths.snapshotLock) { open(paths.snapshotLock, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
+        self.descriptor = descriptor
+        try System.call("lock", paths.snapshotLock) { flock(descriptor, LOCK_EX) }
+    }
+
+    deinit { close(descriptor) }
+}

@@ -1,7 +1,0 @@
-/// The limit up to which a slave may apply received transactions and make them visible.
-package enum Commitment: Equatable, Sendable {
-    /// No limit, because the master commits without waiting for acknowledgements.
-    case all
-    /// Up to the position that a quorum of nodes has stored.
-    case upTo(Position)
-}

@@ -1,0 +1,127 @@
+import Authentication
+import CSystem
+import ClusterModel
+import EventLoop
+import Glibc
+import HTTPFrontEnd
+import Monitoring
+import MySQLFrontEnd
+import NodeConfig
+import NodeCore
+import NodeLogging
+import SessionRuntime
+import StatementGate
+import SystemIO
+
+/// Where the clients of one protocol connect, besides the node's own port.
+@LoopActor final class ProtocolListeners {
+    enum Front: String {
+        case mysql = "MySQL"
+        case http = "HTTP"
+
+        fileprivate var key: String { rawValue.lowercased() + ".listen" }
+        fileprivate var portOffset: UInt16 { self == .mysql ? MySQLSettings.portOffset : HTTPSettings.portOffset }
+    }
+
+    private let node: Node
+    private let front: Front
+    private var listeners: [Listener] = []
+    private(set) var addresses: [NodeAddress] = []
+    /// The absolute path of the Unix socket; empty if there is none.
+    private var socketPath = ""
+
+    var endpoints: EndpointVariables {
+        EndpointVariables(socket: socketPath, host: addresses.first?.host ?? "", port: addresses.first?.port ?? 0)
+    }
+
+    init(_ node: Node, _ front: Front) { (self.node, self.front) = (node, front) }
+
+    /// - Parameter port: where clients of the text protocol connect.
+    /// - Returns: what can't be listened on, where that was asked for.
+    func open(_ listening: ListenMode, socket: String? = nil, besides port: UInt16) -> String? {
+        switch listening {
+        case .off: break
+        case .automatic: if let address = openAutomatically(port) { addresses = [address] }
+        case .addresses(let wanted):
+            for address in wanted {
+                do throws(SystemError) { addresses.append(try listen(address)) } catch {
+                    let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with \(front.key)" : ""
+                    return "cannot listen on \(address) for \(front.rawValue) clients: \(error.reason)\(advice)"
+                }
+            }
+        }
+        do throws(SystemError) { if let socket { try listen(socket: socket) } } catch {
+            return "cannot listen on mysql.socket \(socket ?? ""): \(error.reason)"
+        }
+        let words = addresses.map(\.description) + (socket.map { [$0] } ?? [])
+        if !words.isEmpty { node.context.log.notice("listening for \(front.rawValue) clients", ["address": words.joined(separator: ", ")]) }
+        return nil
+    }
+
+    /// Nobody asked for it: a node whose port for it is taken does without.
+    private func openAutomatically(_ port: UInt16) -> NodeAddress? {
+        let (own, isTooLarge) = port.addingReportingOverflow(front.portOffset)
+        let advice = "set \(front.key) to another address, or to \"off\""
+        guard !isTooLarge else {
+            node.context.log.warning("there is no port for \(front.rawValue) clients \(front.portOffset) above this node's; \(advice)")
+            return nil
+        }
+        let address = NodeAddress(host: "127.0.0.1", port: own)
+        do throws(SystemError) { return try listen(address) } catch {
+            node.context.log.warning("\(front.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
+            return nil
+        }
+    }
+
+    private func listen(_ address: NodeAddress) throws(SystemError) -> NodeAddress {
+        let bound = try Listener.Bound(host: address.host, port: address.port)
+        switch front {
+        case .mysql: listeners.append(try Listener(node.context.loop, bound, accepted: accepted, exhausted: exhausted))
+        case .http:
+            node.clients.serveHTTP { [node, observer = node.observer, feed = node.feed] in
+                do throws(SystemError) { try HTTPAcceptor($0, observer, feed).listen(bound) } catch {
+                    $0.environment.log.error("HTTP clients are not served; restart the node", ["address": "\(address)", "error": error.reason])
+                    LoopActor.post { node.reporter.httpProblem = "HTTP clients are not served at \(address) (\(error.reason)): restart the node." }
+                }
+            }
+        }
+        return NodeAddress(host: address.host, port: bound.port)
+    }
+
+    /// One that an earlier process left there is replaced, and nothing else.
+    private func listen(socket path: String) throws(SystemError) {
+        let (folder, name) = path.lastIndex(of: "/").map { (String(path[..<$0]), String(path[path.index(after: $0)...])) } ?? (".", path)
+        let place = folder.isEmpty ? "/" : folder
+        var status = stat()
+        if lstat(path, &status) == 0 {
+            guard status.st_mode & S_IFMT == S_IFSOCK else { throw SystemError("bind", EEXIST) }
+            let other = ddb_connect_in(place, name)
+            guard other < 0 else {
+                Glibc.close(other)
+                throw SystemError("bind", EADDRINUSE)
+            }
+        }
+        let listener = try Listener(node.context.loop, folder: place, name: name, accepted: accepted, exhausted: exhausted)
+        listeners.append(listener)
+        guard chmod(path, 0o777) == 0 else { throw SystemError("chmod") }
+        guard let resolved = realpath(path, nil) else { throw SystemError("realpath") }
+        defer { free(resolved) }
+        socketPath = path.hasPrefix("/") ? path : String(cString: resolved)
+    }
+
+    private func accepted(_ descriptor: Int32) {
+        guard node.clients.common.slots.beginHandoff(descriptor) else { return _ = Glibc.close(descriptor) }
+        node.clients.serve {
+            $0.environment.common.slots.endHandoff()
+            MySQLAcceptor($0).accepted(descriptor)
+        }
+    }
+
+    private func exhausted(_ error: SystemError) { node.clients.reportShortage(of: .descriptors) }
+
+    /// Those of HTTP stay to the end.
+    func close() {
+        for listener in listeners { listener.close() }
+        listeners = []
+    }
+}

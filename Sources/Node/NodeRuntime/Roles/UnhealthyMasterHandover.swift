@@ -1,0 +1,60 @@
+import ClusterModel
+import Consensus
+import EventLoop
+import LocalDatabase
+import Master
+import NodeCore
+import NodeLogging
+import PeerTransport
+
+/// Makes a master whose database cannot work hand over to a slave whose database can, and repeats that until one takes over.
+///
+/// With a full disk it first tries an ordinary switchover. It hands over at once if the database does not answer, start or apply the log.
+/// Writes that only this database has were never acknowledged, and are rolled back as after any failover.
+@LoopActor final class UnhealthyMasterHandover {
+    private static let retryMs = 2000
+
+    private unowned let node: Node
+    private var lastState: MemberState?
+    private var lastAttemptMs: Int?
+    private var hasTriedSwitchover = false
+    private var hasReportedNoCandidate = false
+
+    init(_ node: Node) { self.node = node }
+
+    private var context: NodeContext { node.context }
+
+    private var failure: (state: MemberState, reason: String)? {
+        context.probe.trouble.map { ($0.state, $0.explanation) } ?? node.roles.current.master?.takeover?.cause.map { (.applyFailed, $0) }
+    }
+
+    /// Call this every half second.
+    func look() {
+        guard let (state, reason) = failure else { return recovered() }
+        if lastState != state { context.log.record("the database can't do its work", ["why": reason], as: .error) }
+        lastState = state
+        guard let master = node.roles.current.master, context.hasAutomaticFailover, !node.admin.pause.isPaused, node.admin.switchover == nil,
+            lastAttemptMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
+        else { return }
+        guard let bestCandidate = master.bestCandidate else { return reportNoCandidate() }
+        lastAttemptMs = EventLoop.nowMs()
+        if state == .diskFull, !hasTriedSwitchover, node.roles.isMaster {
+            hasTriedSwitchover = true
+            return node.admin.switchOver(to: bestCandidate.id) { [self] in if case .failure = $0 { lastAttemptMs = nil } }
+        }
+        context.log.record(
+            "handing over to a node whose database works", ["to": "\(bestCandidate.id)@\(bestCandidate.address)", "why": reason], as: .warning)
+        node.elections.handOver(to: bestCandidate.id, waitedMs: context.probe.silentMs, trouble: reason)
+    }
+
+    private func reportNoCandidate() {
+        guard !hasReportedNoCandidate else { return }
+        hasReportedNoCandidate = true
+        context.log.warning("this master can't hand over", ["why": "no up-to-date slave has a working database; .nodes shows their states"])
+    }
+
+    private func recovered() {
+        if lastState != nil { context.log.record("the database does its work again") }
+        (lastState, lastAttemptMs, hasTriedSwitchover, hasReportedNoCandidate) = (nil, nil, false, false)
+    }
+}

@@ -1,0 +1,49 @@
+/// A small text file with a header line that holds the text's length and CRC-32, so that corruption is detected.
+///
+///     checked 57 1a2b3c4d
+///     uuid=…
+///
+/// Files from earlier versions have no header. A file with a corrupt header cannot be mistaken for one of those, provided that the file's
+/// own format allows no similar line.
+package enum ChecksummedText {
+    private static let word = "checked "
+
+    /// The reason that a text failed verification.
+    package enum Damage: Error, Equatable, CustomStringConvertible {
+        case badLine
+        case length(Int, expected: Int)
+        case checksum
+
+        package var description: String {
+            switch self {
+            case .badLine: "its first line, which holds the length and checksum, is damaged"
+            case .length(let bytes, let expected): "it should have \(expected) bytes after its first line, but has \(bytes)"
+            case .checksum: "its bytes don't match its checksum"
+            }
+        }
+    }
+
+    /// Returns the text with its header line.
+    package static func checked(_ text: String) -> String { "\(word)\(text.utf8.count) \(checksum(text))\n\(text)" }
+
+    /// CRC-32 as eight hexadecimal digits.
+    package static func checksum(_ text: String) -> String {
+        let bytes = Array(text.utf8)
+        let sum = bytes.withUnsafeBytes { Digests.crc32(0, $0) }
+        return Digests.hex((0..<4).reversed().map { UInt8(truncatingIfNeeded: sum >> ($0 * 8)) })
+    }
+
+    /// Verifies the text and returns it without the header. Returns nil if there is no header, as in a file from an earlier version.
+    package static func text(of bytes: [UInt8]) throws(Damage) -> String? {
+        guard bytes.starts(with: word.utf8) else { return nil }
+        guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else { throw .badLine }
+        let fields = String(decoding: bytes[..<end], as: UTF8.self).split(separator: " ", omittingEmptySubsequences: false)
+        guard fields.count == 3, let count = Int(fields[1]), "\(count)" == fields[1], fields[2].utf8.count == 8 else { throw .badLine }
+        let rest = bytes[(end + 1)...]
+        guard rest.count == count else { throw .length(rest.count, expected: count) }
+        let text = String(decoding: rest, as: UTF8.self)
+        // The checksum covers the decoded text, so invalid UTF-8, which decoding replaces, also fails.
+        guard checksum(text) == fields[2] else { throw .checksum }
+        return text
+    }
+}

@@ -1,0 +1,265 @@
+import ClusterModel
+
+/// The format of a setting's value: its JSON parser, its formatter and its description.
+struct ValueFormat<Value: Equatable & Sendable>: Sendable {
+    enum Reading: Sendable {
+        case value(Value)
+        /// The value does not have this format.
+        case mismatch
+        /// Some members are invalid. Each is reported separately.
+        case faults([Fault])
+    }
+
+    /// An error in one member of a value.
+    struct Fault: Sendable {
+        let name: String
+        let place: Place
+        let message: String
+    }
+
+    /// A description of the valid values, used after "must be" in errors and in the documentation.
+    let explanation: String
+    var readsNumbers = false
+    let read: @Sendable (JSONValue) -> Reading
+    /// Formats a value. Returns nil if the value is unset.
+    let write: @Sendable (Value) -> String?
+}
+
+extension ValueFormat {
+    /// Creates a format whose values are accepted or rejected as a whole.
+    init(
+        _ explanation: String, readsNumbers: Bool = false, read: @escaping @Sendable (JSONValue.Content) -> Value?,
+        write: @escaping @Sendable (Value) -> String?
+    ) {
+        self.init(explanation: explanation, readsNumbers: readsNumbers, read: { read($0.content).map(Reading.value) ?? .mismatch }, write: write)
+    }
+
+    /// Returns the same format for an optional setting.
+    func orNone() -> ValueFormat<Value?> {
+        ValueFormat<Value?>(
+            explanation: explanation, readsNumbers: readsNumbers,
+            read: { json in
+                switch read(json) {
+                case .value(let value): .value(value)
+                case .mismatch: .mismatch
+                case .faults(let faults): .faults(faults.map { .init(name: $0.name, place: $0.place, message: $0.message) })
+                }
+            },
+            write: { $0.flatMap(write) })
+    }
+}
+
+extension ValueFormat<Int> {
+    static func whole(_ range: ClosedRange<Int>, explanation: String? = nil) -> Self {
+        Self(
+            explanation ?? "\(range.lowerBound) to \(range.upperBound)", readsNumbers: true,
+            read: { content in
+                guard case .number(let text) = content, let value = Int(text), range.contains(value) else { return nil }
+                return value
+            },
+            write: { String($0) })
+    }
+}
+
+extension ValueFormat<Bool> {
+    static var flag: Self {
+        Self(
+            "true or false",
+            read: { content in
+                guard case .bool(let value) = content else { return nil }
+                return value
+            },
+            write: { String($0) })
+    }
+}
+
+extension ValueFormat<String> {
+    /// A string that satisfies `holds`.
+    static func text(_ explanation: String, where holds: @escaping @Sendable (String) -> Bool) -> Self {
+        Self(
+            explanation,
+            read: { content in
+                guard case .string(let text) = content, holds(text) else { return nil }
+                return text
+            },
+            write: { $0 })
+    }
+
+    /// A file or directory path. Relative paths are resolved against the working directory.
+    static var path: Self { text("a path of 1 to 4095 bytes") { (1...4095).contains($0.utf8.count) && !$0.utf8.contains(0) } }
+}
+
+extension ValueFormat<SecretInFile> {
+    static var secretInFile: Self {
+        let path = ValueFormat<String>.path
+        return Self(
+            path.explanation,
+            read: { content in
+                guard case .string(let text) = content, (1...4095).contains(text.utf8.count), !text.utf8.contains(0) else { return nil }
+                return SecretInFile(path: text)
+            },
+            write: { $0.path })
+    }
+}
+
+extension ValueFormat<CommitAcks> {
+    static var acks: Self {
+        Self(
+            "0 to \(CommitAcks.slavesMax), or \"majority\"", readsNumbers: true,
+            read: { content in
+                switch content {
+                case .number(let text): Int(text).flatMap { (0...CommitAcks.slavesMax).contains($0) ? .slaves($0) : nil }
+                case .string("majority"): .majority
+                default: nil
+                }
+            },
+            write: { acks in
+                switch acks {
+                case .automatic: nil
+                case .slaves(let count): "\(count)"
+                case .majority: "\"majority\""
+                }
+            })
+    }
+}
+
+extension ValueFormat<NodeID> {
+    static var nodeID: Self {
+        Self(
+            "1 to 254", readsNumbers: true,
+            read: { content in
+                guard case .number(let text) = content else { return nil }
+                return NodeID(text).flatMap { $0 <= .max ? $0 : nil }
+            },
+            write: { $0.description })
+    }
+}
+
+extension ValueFormat<NodeAddress> {
+    /// A `host:port` address. `port` includes 0 only if the system may choose the port.
+    static func address(explanation: String, port: PartialRangeFrom<UInt16>) -> Self {
+        Self(
+            explanation,
+            read: { content in
+                guard case .string(let text) = content, text.utf8.count <= 300, let address = NodeAddress(text) else { return nil }
+                return port.contains(address.port) ? address : nil
+            },
+            write: { $0.description })
+    }
+}
+
+extension ValueFormat<ListenMode> {
+    private static var addressesMax: Int { 16 }
+
+    static var listening: Self {
+        Self(
+            "host:port, a list of up to \(addressesMax) of them, or \"off\"",
+            read: { content in
+                let texts: [JSONValue.Content]
+                switch content {
+                case .string("off"): return .off
+                case .string: texts = [content]
+                case .array(let values) where (1...addressesMax).contains(values.count): texts = values.map(\.content)
+                default: return nil
+                }
+                let addresses = texts.compactMap { text -> NodeAddress? in
+                    guard case .string(let text) = text, text.utf8.count <= 300 else { return nil }
+                    return NodeAddress(text)
+                }
+                return addresses.count == texts.count ? .addresses(addresses) : nil
+            },
+            write: { listening in
+                switch listening {
+                case .automatic: nil
+                case .off: "off"
+                case .addresses(let addresses): addresses.map(\.description).joined(separator: ", ")
+                }
+            })
+    }
+}
+
+extension ValueFormat<[String]> {
+    private static var namesMax: Int { 100 }
+
+    /// The value is never displayed, because it may contain a secret such as a webhook URL.
+    static var command: Self {
+        Self(
+            "a line for /bin/sh, or a list of a program and its arguments",
+            read: { content in
+                let parts: [JSONValue.Content]
+                switch content {
+                case .string: parts = [.string("/bin/sh"), .string("-c"), content]
+                case .array(let values) where values.count <= namesMax: parts = values.map(\.content)
+                default: return nil
+                }
+                let words = parts.compactMap { part -> String? in
+                    guard case .string(let text) = part, text.utf8.count <= 4096, !text.utf8.contains(0) else { return nil }
+                    return text
+                }
+                return words.count == parts.count ? words : nil
+            },
+            write: { $0.isEmpty ? nil : "(hidden)" })
+    }
+
+    static var names: Self {
+        Self(
+            "a list of up to \(namesMax) names",
+            read: { content in
+                guard case .array(let values) = content, values.count <= namesMax else { return nil }
+                let names = values.compactMap { value -> String? in
+                    guard case .string(let text) = value.content, (1...200).contains(text.utf8.count) else { return nil }
+                    return text
+                }
+                return names.count == values.count ? names : nil
+            },
+            write: { $0.isEmpty ? nil : $0.joined(separator: ", ") })
+    }
+}
+
+extension ValueFormat<[String: String]> {
+    private static var tagsMax: Int { 64 }
+
+    static var tags: Self {
+        Self(
+            "an object of up to \(tagsMax) texts, numbers or booleans",
+            read: { content in
+                guard case .object(let members) = content, members.count <= tagsMax else { return nil }
+                var tags: [String: String] = [:]
+                for member in members {
+                    switch member.value.content {
+                    case .string(let text), .number(let text): tags[member.name] = text
+                    case .bool(let value): tags[member.name] = String(value)
+                    case .null, .array, .object: return nil
+                    }
+                }
+                return tags
+            },
+            write: { $0.isEmpty ? nil : $0.map { "\($0)=\($1)" }.sorted().joined(separator: " ") })
+    }
+}
+
+extension ValueFormat<Secret> {
+    static func secret(_ bytes: ClosedRange<Int>) -> Self {
+        Self(
+            "a text of \(bytes.lowerBound) to \(bytes.upperBound) bytes",
+            read: { content in
+                guard case .string(let text) = content, bytes.contains(text.utf8.count) else { return nil }
+                return Secret(bytes: Array(text.utf8))
+            },
+            write: { $0.description })
+    }
+}
+
+extension ValueFormat where Value: RawRepresentable & CaseIterable, Value.RawValue == String {
+    /// The raw value of one of the enum's cases.
+    static var choice: Self {
+        let names = Value.allCases.map { quoted($0.rawValue) }
+        return Self(
+            names.dropLast().joined(separator: ", ") + " or " + (names.last ?? ""),
+            read: { content in
+                guard case .string(let text) = content else { return nil }
+                return Value(rawValue: text)
+            },
+            write: { $0.rawValue })
+    }
+}

@@ -1,0 +1,45 @@
+import Authentication
+import ClusterModel
+import Digests
+import EventLoop
+import MySQLProtocol
+import NodeCore
+import NodeLogging
+import SessionMachine
+package import SessionRuntime
+import SystemIO
+
+/// How clients that speak MariaDB's own protocol come in.
+package struct MySQLAcceptor {
+    private let service: ClientService
+
+    package init(_ service: ClientService) { self.service = service }
+
+    package func accepted(_ descriptor: Int32) {
+        let channel = Channel(service.environment.loop, descriptor)
+        if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
+        let isReserved = DescriptorReserve.has(descriptor)
+        guard service.hasFreeSlot, !isReserved else {
+            service.evictAnonymousClient()
+            let want: ResourceShortages.Kind = isReserved ? .descriptors : .places
+            service.environment.reportShortage(of: want)
+            return turnAway(channel, service.admissionError(want))
+        }
+        do {
+            let client = try MySQLFrontEnd(service, channel)
+            try channel.start(client)
+            service.serve(client.session)
+            client.greet()
+        } catch {
+            channel.close()
+            service.environment.log.warning("a client could not be served", ["error": "\(error)"])
+        }
+    }
+
+    /// Tells a client why it is not greeted.
+    private func turnAway(_ channel: Channel, _ error: ReplyError) {
+        do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return }
+        channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0))
+        channel.closeWhenSent()
+    }
+}

@@ -1,0 +1,160 @@
+import Authentication
+import ClusterModel
+import Digests
+import EventLoop
+import MariaDBConnector
+import MySQLProtocol
+import NodeConfig
+import NodeCore
+import SessionRuntime
+import TLS
+import TextProtocol
+
+/// How a client says who it is: with its answer to the greeting, by TLS where it wants that, and again later.
+extension MySQLFrontEnd {
+    /// Who has not said who it is need not say much.
+    private static let loginBytesMax = 64 << 10
+
+    func readLogin() {
+        guard packets.heldBytes <= 4 * Self.loginBytesMax else { return channel.close() }
+        do {
+            guard let (result, sequence) = try packets.next({ payload, sequence in (Result { try HandshakeResponse(payload: payload) }, sequence) })
+            else { return }
+            let response = try result.get()
+            if response.isSSLRequest, channel.transport == nil, let transport = service.environment.common.encryption.offer() {
+                return channel.acceptTLS(by: transport, packets.drainRemainingBytes())
+            }
+            guard !response.isSSLRequest else { throw TruncatedPayloadError() }
+            logIn(response, sequence)
+        } catch {
+            refuse(
+                ReplyError(
+                    number: 1043, state: "08S01",
+                    message: Array(
+                        "Bad handshake: this port speaks MariaDB's own protocol; lines of text go to \(service.environment.node.address)".utf8)),
+                sequence: 2)
+        }
+    }
+
+    func readAnswer(_ handshake: ClientHandshake) {
+        guard packets.heldBytes <= 4 * Self.loginBytesMax else { return channel.close() }
+        guard handshake.isAsking else { return }
+        do throws(PacketError) {
+            _ = try packets.next { payload, sequence in handshake.answered([UInt8](payload), sequence: sequence) }
+        } catch {
+            channel.close()
+        }
+    }
+
+    private func refuse(_ error: ReplyError, sequence: UInt8) {
+        state = .over
+        replies.send(MySQLError(error).packet.payload, sequence: sequence)
+        replies.closeWhenSent()
+    }
+
+    private static let plain = ReplyError(
+        number: 1045, state: "28000",
+        message: Array(#"Access denied: this node takes clients by TLS alone (tls.clients is "require"); connect with it"#.utf8))
+
+    private func logIn(_ response: HandshakeResponse, _ sequence: UInt8) {
+        guard service.environment.common.encryption.lets(channel) else { return refuse(Self.plain, sequence: sequence &+ 1) }
+        replies.capabilities = response.capabilities.intersection(ServerCapabilities.capabilities)
+        guard service.environment.settings.authentication == .accounts else {
+            guard response.auth.isEmpty else { return refuse(Self.noPassword, sequence: sequence &+ 1) }
+            state = .serving
+            return begin(response.capabilities, collation: response.collation, database: response.database, sequence: sequence &+ 1)
+        }
+        let answer = nativeAnswer(response.auth, response.plugin)
+        prove(response.user, response.attributes, answer, Self.options(response.capabilities, response.collation), sequence: sequence) {
+            [self] error, sequence in
+            if let error { return refuse(error, sequence: sequence) }
+            begin(response.capabilities, collation: response.collation, database: response.database, sequence: sequence)
+        }
+    }
+
+    private static let noPassword = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
+
+    /// Has the database decide; what it asks, the client answers. `done` hears why it may not log in, and the number of the next packet.
+    private func prove(
+        _ user: [UInt8], _ attributes: [UInt8], _ answer: NativeAnswer?, _ options: LoginOptions, sequence: UInt8,
+        done: @escaping (ReplyError?, UInt8) -> Void
+    ) {
+        let handshake = ClientHandshake(attributes: attributes, answer, sequence: sequence) { [unowned self] in replies.send($0, sequence: $1) }
+        handshake.isNodesUser = LocalSocket.isSameUser(channel.descriptor)
+        state = .loggingIn(handshake)
+        session.logIn(user: String(decoding: user, as: UTF8.self), options, handshake) { [self] error in
+            guard channel.isOpen else { return }
+            state = .serving
+            if let salt = handshake.salt { salts.append(salt) }
+            done(error, handshake.nextSequence)
+            session.received(isInStep: false)
+        }
+    }
+
+    private func nativeAnswer(_ answer: [UInt8], _ plugin: [UInt8]?) -> NativeAnswer? {
+        plugin.map { $0.elementsEqual(Greeting.plugin.utf8) } ?? true ? NativeAnswer(salts: salts, answer: answer) : nil
+    }
+
+    private static func options(_ capabilities: Capabilities, _ collation: UInt8) -> LoginOptions {
+        var options = LoginOptions(
+            countsFoundRows: capabilities.contains(.foundRows), sendsFiles: capabilities.contains(.localFiles), collationNumber: collation)
+        options.ignoresSpace = capabilities.contains(.ignoreSpace)
+        return options
+    }
+
+    /// Brings the session to where the client wants it; what comes of that answers the login.
+    func begin(_ capabilities: Capabilities, collation: UInt8, database: [UInt8]?, sequence: UInt8) {
+        session.allowMultipleStatements(capabilities.contains(.multiStatements))
+        replies.tracking = SessionTracking()
+        var ready = ReplyEncoding(kind: .done, sequence: sequence)
+        ready.endsWithFailure = true
+        ready.info = certificateProof()
+        ahead.append((.begin(Self.options(capabilities, collation), isDriver: true), database == nil ? ready : .nothing))
+        if let database { ahead.append((.sql(SQLText.use(database)), ready)) }
+    }
+
+    /// For clients that can't judge the node's certificate: only who knows the password, or its hash, can have made this.
+    ///
+    /// Source: https://github.com/mariadb-corporation/mariadb-connector-c, `run_plugin_auth`
+    private func certificateProof() -> [UInt8] {
+        guard let fingerprint = channel.transport?.fingerprint, let hash = session.verifiedCredential, let salt = salts.last else { return [] }
+        return [1] + Array(Digests.hex(Digests.sha256(hash + salt + fingerprint)).uppercased().utf8)
+    }
+
+    // MARK: Again
+
+    /// As a server does it, so that nobody guesses passwords on one connection.
+    private static let failedChangesMax = 3
+
+    func changeUser(_ change: ClientCommand.ChangeUser) {
+        guard failedChanges < Self.failedChangesMax else { return refuse(1047, "08S01", "Unknown command") }
+        closeStatements()
+        let collation = change.collation ?? 45
+        guard service.environment.settings.authentication == .accounts else {
+            guard change.auth.isEmpty else { return ask(.fatal(Self.noPassword)) }
+            ask(.command(.reset), .nothing)
+            return begin(replies.capabilities, collation: collation, database: change.database, sequence: 1)
+        }
+        changes.append(change)
+        ask(.logInAgain, .nothing)
+    }
+
+    /// What was asked before is answered; what comes behind it waits for the new account.
+    func logInAgain() {
+        guard !changes.isEmpty else { return session.answer([]) }
+        let (change, capabilities) = (changes.removeFirst(), replies.capabilities)
+        let collation = change.collation ?? 45
+        channel.resumeReading()
+        prove(change.user, change.attributes, nativeAnswer(change.auth, change.plugin), Self.options(capabilities, collation), sequence: 0) {
+            [self] error, sequence in
+            if let error {
+                failedChanges += 1
+                guard session.identity.isLoggedIn else { return refuse(error, sequence: sequence) }
+                replies.send(MySQLError(error).packet.payload, sequence: sequence)
+            } else {
+                begin(capabilities, collation: collation, database: change.database, sequence: sequence)
+            }
+            session.answer([])
+        }
+    }
+}

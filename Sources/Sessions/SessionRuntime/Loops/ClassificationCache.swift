@@ -1,0 +1,29 @@
+import StatementGate
+
+/// What the texts of prepared statements would do: they come again and again. Whether that is allowed is decided anew each time.
+struct ClassificationCache {
+    private static let countMax = 1024
+    private static let textBytesMax = 4096
+
+    private struct Key: Hashable {
+        let sql: [UInt8]
+        let mode: LexicalMode
+
+        func hash(into hasher: inout Hasher) { sql.withUnsafeBytes { hasher.combine(bytes: $0) } }
+    }
+
+    private var known: [Key: Classification] = [:]
+
+    /// As `classify`.
+    mutating func read(_ sql: [UInt8], mode: LexicalMode, prepared: PreparedStatements) -> Result<Classification, ClassificationError> {
+        let isKept = sql.count <= Self.textBytesMax && prepared.isEmpty
+        if isKept, let found = known[Key(sql: sql, mode: mode)] { return .success(found) }
+        let result = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
+        // Not what may hold a password.
+        if isKept, case .success(let what) = result, !what.classes.contains(.accounts) {
+            if known.count >= Self.countMax { known = [:] }
+            known[Key(sql: sql, mode: mode)] = what
+        }
+        return result
+    }
+}

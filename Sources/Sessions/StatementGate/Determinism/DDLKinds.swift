@@ -1,0 +1,32 @@
+/// Kinds of statement that replicate as text and that other nodes re-execute, grouped by the settings that can affect the result.
+package struct DDLKinds: OptionSet, Hashable, Sendable {
+    package let rawValue: UInt16
+
+    package init(rawValue: UInt16) { self.rawValue = rawValue }
+
+    /// CREATE TABLE or SEQUENCE that uses the session's default engine.
+    package static let createWithoutEngine = DDLKinds(rawValue: 1 << 0)
+    /// CREATE TABLE or SEQUENCE with ENGINE.
+    package static let createWithEngine = DDLKinds(rawValue: 1 << 1)
+    /// CREATE TABLE … SELECT, for which the server generates the logged table definition.
+    package static let createFromQuery = DDLKinds(rawValue: 1 << 2)
+    /// ALTER TABLE, CREATE and DROP INDEX, OPTIMIZE, REPAIR.
+    package static let alter = DDLKinds(rawValue: 1 << 3)
+    /// ANALYZE TABLE
+    package static let analyze = DDLKinds(rawValue: 1 << 4)
+    /// Account and role statements.
+    package static let accounts = DDLKinds(rawValue: 1 << 5)
+    /// CALL, or dynamic SQL whose text is not known in advance. Either may contain any of the other kinds.
+    package static let hidden = DDLKinds(rawValue: 1 << 6)
+
+    /// A routine, trigger or event, which stores the sql_mode that it was created under.
+    package static let stored = DDLKinds(rawValue: 1 << 7)
+
+    /// A stored program whose body contains CREATE TABLE … SELECT.
+    package static let storedFromQuery = DDLKinds(rawValue: 1 << 8)
+
+    /// DDL for which the text itself sets a sql_mode that makes the server log it incompletely, or a sql_mode that is not a literal.
+    package static let lossySQLMode = DDLKinds(rawValue: 1 << 9)
+
+    static let create: DDLKinds = [createWithoutEngine, createWithEngine, createFromQuery]
+}

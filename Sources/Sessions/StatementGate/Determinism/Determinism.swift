@@ -1,0 +1,93 @@
+/// The parts of a text that other nodes re-execute, and their dependencies on the session, the server or nondeterministic values.
+package struct Determinism: Sendable, Equatable {
+    package internal(set) var kinds: DDLKinds = []
+    /// The sources of nondeterminism that the text alone reveals, in order.
+    package internal(set) var obstacles: [NondeterminismReason] = []
+    /// Assignments in the text that affect DDL and are not visible in the session's state before the DDL runs.
+    package internal(set) var settings: [Setting] = []
+    /// The table checks to run against the server before the text executes.
+    package internal(set) var looks: [TablePrecondition] = []
+    /// The offset at which ENGINE can be inserted into a CREATE TABLE that names none, or nil if there is no such offset.
+    package internal(set) var engineInsertionOffset: Int?
+
+    package init() {}
+
+    init(looks: [TablePrecondition]) { self.looks = looks }
+
+    package struct Setting: Sendable, Hashable {
+        package enum Place: Sendable, Hashable {
+            /// SET GLOBAL
+            case server
+            /// SET STATEMENT … FOR
+            case statement
+            /// In a body or a compound statement.
+            case body
+            /// A plain SET, possibly among other statements.
+            case session
+        }
+
+        /// The lowercase variable name.
+        package let name: String
+        /// The assigned value, or nil if it is not a literal.
+        package let value: String?
+        package let place: Place
+    }
+
+    mutating func formUnion(_ other: Determinism) {
+        kinds.formUnion(other.kinds)
+        for obstacle in other.obstacles where !obstacles.contains(obstacle) { obstacles.append(obstacle) }
+        for setting in other.settings where !settings.contains(setting) { settings.append(setting) }
+        for look in other.looks where !looks.contains(look) { looks.append(look) }
+    }
+
+    /// Returns the analysis for use in a body. A body runs later, so table checks are impossible and are replaced by their assumed results.
+    func unseen() -> Determinism {
+        var found = self
+        for look in looks where !look.isAssumedToPass { found.found(look.otherwise) }
+        found.looks = []
+        return found
+    }
+
+    mutating func found(_ obstacle: NondeterminismReason) {
+        if !obstacles.contains(obstacle) { obstacles.append(obstacle) }
+    }
+}
+
+/// A check of a table on the server, made before DDL on that table runs.
+package struct TablePrecondition: Sendable, Hashable {
+    package enum Question: Sendable, Hashable {
+        /// The table has no rows.
+        case isEmpty
+        /// The table is empty, or InnoDB stores its rows in key order, which is the same on every node.
+        case hasOrder
+        /// The table has a PRIMARY or UNIQUE key other than the listed ones.
+        case hasUniqueKey(besides: [[UInt8]])
+        /// The table has a UNIQUE key other than the listed ones, or has no SPATIAL key.
+        case hasUniqueKeyIfSpatial(besides: [[UInt8]])
+        /// The table is not a temporary table of the session.
+        case isPermanent
+        /// No foreign key of the table has a cascading action.
+        case hasNoCascade
+        /// The table is not system-versioned.
+        case isUnversioned
+        /// No foreign key refers to a table of the database. This check names only a database.
+        case hasNoReferences
+    }
+
+    /// The table's database, or nil for the session's current database.
+    package let database: [UInt8]?
+    package let table: [UInt8]
+    package let question: Question
+    /// An existing column that becomes AUTO_INCREMENT. Its rows without a value are numbered after the current maximum.
+    package var numbered: [UInt8]?
+    /// The reason to report if the check fails.
+    package let otherwise: NondeterminismReason
+
+    /// Whether the check is assumed to pass if it cannot be run.
+    var isAssumedToPass: Bool {
+        switch question {
+        case .isEmpty, .hasOrder, .hasUniqueKey, .hasNoReferences: false
+        case .hasUniqueKeyIfSpatial, .isPermanent, .hasNoCascade, .isUnversioned: true
+        }
+    }
+}

@@ -1,0 +1,20 @@
+/// The server's defaults for the session variables that affect DDL, keyed by lowercase name.
+package struct ServerVariableDefaults: Sendable, Hashable {
+    private var values: [String: String]
+
+    package init(_ values: [String: String] = [:]) { self.values = values.mapValues(Self.canonical) }
+
+    /// Whether the value differs from the server's default. A nil value stands for a non-literal and always counts as different.
+    package func differs(_ name: String, _ value: String?) -> Bool {
+        guard let value else { return true }
+        return value.lowercased() != "default" && values[name] != Self.canonical(value)
+    }
+
+    private static func canonical(_ value: String) -> String {
+        switch value.lowercased() {
+        case "on", "true", "yes", "1": "1"
+        case "off", "false", "no", "0": "0"
+        default: value.lowercased()
+        }
+    }
+}

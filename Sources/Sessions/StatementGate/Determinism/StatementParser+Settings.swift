@@ -1,0 +1,53 @@
+/// Finds the settings, calls and target tables that affect how other nodes apply DDL and rows.
+extension StatementParser {
+    /// Records a SET of a system variable. The value is nil if it is not a literal.
+    mutating func noteSetting(_ name: String, _ value: String?, global: Bool, isForStatement: Bool) {
+        let place: Determinism.Setting.Place = global ? .server : isForStatement ? .statement : isInBody ? .body : .session
+        switch SessionVariables.effect(of: name) {
+        case .shapes, .overruled: break
+        case .harmless, .carried, .tolerated, .closed, nil:
+            guard global, SessionVariables.globalsAffectingDDL.contains(name) else { return }
+        }
+        var found = Determinism()
+        found.settings = [Determinism.Setting(name: name, value: value, place: place)]
+        result.determinism.formUnion(found)
+    }
+
+    /// Merges the determinism analysis of a nested, prepared or dynamic statement.
+    mutating func mergeDeterminism(_ inner: Determinism) { result.determinism.formUnion(isInBody ? inner.unseen() : inner) }
+
+    /// Checks an INSERT, REPLACE, UPDATE or DELETE for tables that each node maintains locally, whose rows other nodes would not find.
+    mutating func noteNodeLocalTables() throws(ClassificationError.Reason) {
+        var ahead = self
+        for _ in 0..<Self.targetTokensMax {
+            try ahead.advance()
+            if ahead.atEnd || ahead.token.isPunctuation("(") { return }
+            if ahead.at(.values) || ahead.at(.value) || ahead.at(.select) || ahead.at(.set) || ahead.at(.where) { return }
+            guard ahead.token.isName else { continue }
+            let name = String(decoding: ahead.lexer.decoded(ahead.token).map(lowercased), as: UTF8.self)
+            if name == "innodb_table_stats" || name == "innodb_index_stats" { result.determinism.found(.ownStatistics) }
+            if name == Self.positions { found(.breaksReplication) }
+        }
+    }
+
+    /// The table that stores the position from which a replica resumes. DDL is also checked for this name.
+    static let positions = "gtid_slave_pos"
+    private static let targetTokensMax = 64
+
+    /// Analyzes the determinism of an account statement.
+    mutating func noteAccountDeterminism(setsDefaultRole: Bool) throws(ClassificationError.Reason) {
+        repeats(.accounts)
+        var ahead = self
+        while !ahead.atEnd {
+            let name = ahead.token.kind == .word ? Array(ahead.lexer.text[ahead.token.range]).map(lowercased) : []
+            if name == Self.currentRole { result.determinism.found(.currentRole) }
+            if setsDefaultRole, ahead.token.isName || ahead.token.kind == .string || ahead.token.kind == .userVariable {
+                let content = ahead.lexer.decoded(ahead.token)
+                if content.contains(UInt8(ascii: "'")) || content.contains(UInt8(ascii: "\\")) { result.determinism.found(.quotedRole) }
+            }
+            try ahead.advance()
+        }
+    }
+
+    private static let currentRole = Array("current_role".utf8)
+}

@@ -1,0 +1,111 @@
+/// The effects of a SQL text, as determined from its syntax alone.
+package struct Classification: Sendable, Equatable {
+    /// The classes of everything in the text, including nested statements, routine bodies, dynamic SQL and functions with side effects.
+    package var classes: StatementClasses = []
+    package var facts: SessionFacts = []
+    /// The last transaction control statement in the text.
+    package var transaction: TransactionVerb?
+    /// The unquoted database name of the last USE in the text.
+    package var database: [UInt8]?
+    /// The PREPARE and DEALLOCATE statements in the text, in order.
+    package var preparations: [Prepared] = []
+    /// The number of top-level statements.
+    package var statementCount = 0
+
+    /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run
+    /// with more privileges than client statements have.
+    package internal(set) var office: AdminScope?
+
+    /// For a DROP TABLE, the byte range from the first table name to the end of the text.
+    var dropped: Range<Int>?
+
+    /// The byte range of the table names if the text is a single DROP TABLE, which may refer to temporary tables.
+    package var droppedTables: Range<Int>? { statementCount == 1 && classes == StatementClasses(.drop) ? dropped : nil }
+
+    /// The byte range of `[QUERY | CONNECTION] number` after KILL [HARD | SOFT]. The range is empty if the target is not a number.
+    var killed: Range<Int>?
+
+    package var isKill: Bool { killed != nil }
+
+    /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number refers to a connection of
+    /// the node that received the statement.
+    package var killTarget: Range<Int>? { office == .connections && statementCount == 1 ? killed : nil }
+
+    /// Whether the text is an administrative statement that can run on any connection.
+    package var administersOnly: Bool { (office == .server || office == .connections) && !facts.contains(.locksTables) }
+
+    /// Whether the only file access is a LOAD DATA LOCAL, which reads a file that the client sends.
+    var loadsClientFile = false
+
+    /// The scope of a standalone administrative statement.
+    package enum AdminScope: Sendable, Hashable {
+        /// The server, including `BACKUP` and `FLUSH TABLES … WITH READ LOCK`.
+        case server
+        /// Another client's connection. The privilege to kill connections of one's own account is sufficient.
+        case connections
+        case accounts
+    }
+
+    /// The location of dynamic SQL whose text is not a literal. Always nil inside a body and in a multi-statement text.
+    package internal(set) var dynamicText: DynamicText?
+
+    package struct DynamicText: Sendable, Hashable {
+        /// The offset of the statement, after the FOR of any SET STATEMENT.
+        package let start: Int
+        /// The byte range of the expression that yields the SQL text.
+        package let expression: Range<Int>
+    }
+
+    /// The offsets of variable names assigned as `@@name`. Session tracking omits these, but reports the equivalent `@@SESSION.name`.
+    var untold: [Int] = []
+
+    /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil if there are none.
+    package func withExplicitSessionScope(_ sql: [UInt8]) -> [UInt8]? {
+        guard !untold.isEmpty else { return nil }
+        var sql = sql
+        for place in Set(untold).sorted(by: >) { sql.insert(contentsOf: "SESSION.".utf8, at: place) }
+        return sql
+    }
+
+    /// The references to variables such as `@@socket`, outside of dynamic SQL.
+    var endpointReferences: [EndpointVariables.Reference] = []
+
+    /// Whether the text sets something for the next statement or transaction only: SET TRANSACTION without SESSION, or `insert_id`.
+    package internal(set) var setsOnce = false
+
+    /// The names of the user variables that the text reads, at most `userVariablesMax`.
+    package internal(set) var userVariables: [[UInt8]] = []
+    static let userVariablesMax = 100
+
+    /// The determinism analysis of the statements that other nodes re-execute.
+    package internal(set) var determinism = Determinism()
+
+    /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same shape.
+    package internal(set) var shape: UInt64 = 0xcbf2_9ce4_8422_2325
+
+    package init() {}
+
+    /// Whether the text is a single read that neither changes nor depends on session state.
+    package var isPlainRead: Bool { classes == StatementClasses(.read) && facts.isEmpty && statementCount == 1 && transaction == nil }
+
+    /// The highest-ranked class in the text.
+    package var statementClass: StatementClass { classes.highest }
+
+    package var prepared: Prepared? { preparations.last }
+
+    /// A statement name that PREPARE defines or DEALLOCATE releases.
+    package struct Prepared: Sendable, Equatable {
+        /// The name without quotes.
+        package let name: [UInt8]
+        // The array provides the indirection that a recursive struct needs.
+        private let boxed: [Classification]
+
+        init(name: [UInt8], statement: Classification?) {
+            self.name = name
+            boxed = statement.map { [$0] } ?? []
+        }
+
+        /// The classification of the prepared statement, or nil for a DEALLOCATE.
+        package var statement: Classification? { boxed.first }
+    }
+}

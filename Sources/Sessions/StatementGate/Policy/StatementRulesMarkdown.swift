@@ -1,0 +1,108 @@
+/// Generates `Docs/StatementRules.md` from the rule table.
+package func statementRulesMarkdown() -> String {
+    var lines = [
+        "# Statement rules",
+        "",
+        "A node tokenizes and classifies every statement before it runs. The table shows what each role does with each class. If a statement",
+        "contains others (`EXPLAIN`, `SET STATEMENT … FOR`, compound statements, routine bodies, dynamic SQL), the strictest rule among them",
+        "applies. A statement that cannot be classified is refused with `UNKNOWN-STATEMENT`. This page is generated from the code.",
+        "",
+        "| class | examples | master | slave |",
+        "| --- | --- | --- | --- |",
+    ]
+    for rule in RuleTable.rules {
+        let onSlave = rule.statementClass == .session ? "session; `LOCK TABLES … WRITE` is forwarded" : explanation(for: rule.onSlave)
+        lines.append("| \(rule.title) | \(rule.examples) | \(explanation(for: rule.onMaster)) | \(onSlave) |")
+    }
+    lines += [
+        "",
+        "- *Run* means that the statement runs on this node. *Forward* means that the master runs it and the slave relays the reply. *Session*",
+        "  means that it runs on the connection that holds the session state.",
+        "- A request with several statements is refused with `MULTI-REFUSED`, unless `session.multiStatements` or `mysql.multiStatements` allows",
+        "  it. The strictest rule then applies to the whole request.",
+        "- These rules are the first line of defense. A slave's database is also read-only for clients, which stops a stored function that",
+        "  writes. The [shared account](Security.md#the-shared-account) of `authentication: none` lacks the privileges that a statement hidden in",
+        "  dynamic SQL or a routine would need to do harm.",
+        "",
+        "## Parsing",
+        "",
+        "The node parses a statement as the server does. It follows the session's `sql_mode` (`ANSI_QUOTES`, `NO_BACKSLASH_ESCAPES`, and `ORACLE`",
+        "with PL/SQL and packages) and its `character_set_client`, in which a multibyte character may contain a quote or a backslash.",
+        "",
+        "- `SET STATEMENT sql_mode=… FOR` applies to the dynamic SQL in the statement and to a body that it stores. The body must parse under",
+        "  both modes.",
+        "- Dynamic SQL is opaque if it follows `SET sql_mode` in the same body, or if it has non-ASCII characters and the client's character set",
+        "  is not UTF-8.",
+        "- A request is refused if it changes how its own remainder is parsed. Set `sql_mode` or the character set in a separate request.",
+        "- The character set `swe7` is refused, because it maps ASCII punctuation to letters. The server itself refuses UTF-16 and UTF-32.",
+        "- Under `ORACLE`, `ANSI` and `NO_…_OPTIONS`, the server omits parts of a `CREATE TABLE … SELECT` from the binlog. Prefix that statement",
+        "  with `SET STATEMENT sql_mode='ANSI_QUOTES' FOR`, also inside a body.",
+        "- Unquoted UTF-8 identifiers must not contain look-alikes of spaces and punctuation, or characters outside the Basic Multilingual Plane.",
+        "  Names of prepared statements must be ASCII. Statements can be nested at most 32 deep.",
+        "",
+        "## Nondeterministic DDL",
+        "",
+        "DDL is replicated as text and runs again on every node. Its inputs from the session are replicated with it where that is possible. DDL",
+        "that could still produce different results is refused with `NOT-REPEATABLE` before it runs, and the message names an alternative.",
+        "",
+        "| refused | reason and alternative |",
+        "| --- | --- |",
+    ]
+    lines += NondeterminismReason.allCases.map { "| \($0.examples) | \($0.explanation) |" }
+    lines += [
+        "",
+        "### Variables that affect DDL",
+        "",
+        "The variables below are not replicated. While a session's value differs from the server's, the node refuses the affected DDL, as well as",
+        "`CALL` and opaque dynamic SQL. Inside a body, or with `SET GLOBAL`, the assignment itself is refused, unless it leaves the value",
+        "unchanged. The binlog or the node replicates all other variables. `default_storage_engine` works if a `CREATE TABLE` is alone in its",
+        "request, because the node then adds the engine to the statement.",
+        "",
+        "| variable | affects |",
+        "| --- | --- |",
+    ]
+    lines += SessionVariables.documentationRows.map { "| `\($0.name)` | \($0.shapes) |" }
+    lines += [
+        "",
+        "- The node resets `unique_checks` to 1 after every statement that turns it off. With both it and `foreign_key_checks` off, InnoDB can",
+        "  lose rows on the master that the binlog contains.",
+        "- The master applies the same rules to dynamic SQL whose text is an expression (`EXECUTE IMMEDIATE @sql`): it evaluates the expression",
+        "  first and runs the resulting text. It cannot inspect SQL that a routine builds at run time, so write DDL in routines literally.",
+        "- The replica threads run with `innodb_strict_mode=OFF`, a `max_heap_table_size` of 4 GiB and `NO_DIR_IN_CREATE`, so they accept",
+        "  everything that the master accepted. With `slave_parallel_threads` above 0 they use the server's global values, so set these in that",
+        "  node's configuration.",
+        "- Global variables that affect DDL, such as `default_storage_engine` and `innodb_default_row_format`, must be equal in every node's",
+        "  `database.options`.",
+        "",
+        "## Codes",
+        "",
+        "| code | meaning |",
+        "| --- | --- |",
+    ]
+    lines += RefusalCode.allCases.map { "| `\($0.rawValue)` | \(meaning(of: $0)) |" }
+    return lines.joined(separator: "\n") + "\n"
+}
+
+private func explanation(for action: RuleTable.Action) -> String {
+    switch action {
+    case .run: "run"
+    case .forward: "forward"
+    case .inSession: "session"
+    case .refuse(let code): "refuse `\(code.rawValue)`"
+    case .runIfFilesAllowed: "refuse `\(RefusalCode.files.rawValue)` unless `session.files` is set"
+    }
+}
+
+private func meaning(of code: RefusalCode) -> String {
+    switch code {
+    case .drop: "Only the master drops objects."
+    case .database: "Only the master creates, alters and drops databases."
+    case .administration: "Only the master administers accounts and the server."
+    case .nodeOwned: "The node manages this setting or object, and a change would break replication."
+    case .files: "Statements may not access server files."
+    case .multipleStatements: "A request may contain only one statement."
+    case .unknown: "The node cannot classify the statement."
+    case .dynamic: "A slave does not run dynamic SQL whose text it cannot inspect."
+    case .notRepeatable: "The statement is nondeterministic across nodes. The message names an alternative."
+    }
+}

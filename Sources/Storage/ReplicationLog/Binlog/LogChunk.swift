@@ -1,0 +1,15 @@
+package import ClusterModel
+
+/// The result of one log read: event bytes that fit in a frame, and the last transaction they complete, if the reader knows it.
+package struct LogChunk: Sendable {
+    package let events: [UInt8]
+    /// Whether the piece starts in the middle of an event.
+    package let isMore: Bool
+    package let last: Position?
+
+    package init(events: [UInt8], isMore: Bool = false, last: Position? = nil) {
+        self.events = events
+        self.isMore = isMore
+        self.last = last
+    }
+}
