@@ -46,7 +46,7 @@ struct AlterTable {
         case "period" where tokens.word(start + 1) == "for": break
         default:
             if tokens.word(start) == "column" { start += 1 }
-            if tokens.explanation("if", "not", "exists", at: start) { start += 3 }
+            if tokens.words("if", "not", "exists", at: start) { start += 3 }
             guard tokens.isCharacter(start, "(") else { return noteColumn(tokens, start..<max(start, rest.upperBound), isNew: true) }
             for column in tokens.items(in: start + 1..<max(start + 1, tokens.closing(start, in: rest) - 1)) {
                 noteColumn(tokens, column, isNew: true)
@@ -74,7 +74,7 @@ struct AlterTable {
         default: break
         }
         dropsKeyOrColumn = true
-        if tokens.explanation("if", "exists", at: start) { start += 2 }
+        if tokens.words("if", "exists", at: start) { start += 2 }
         if start < rest.upperBound, tokens.word(start) != "primary" { droppedKeys.append(tokens.pieces[start].content) }
     }
 }

@@ -37,7 +37,7 @@ extension StatementParser {
 
     private mutating func noteCreate(_ tokens: DDLTokens) {
         var index = 1
-        let replaces = tokens.explanation("or", "replace", at: index)
+        let replaces = tokens.words("or", "replace", at: index)
         if replaces { index += 2 }
         let isTemporary = tokens.word(index) == "temporary"
         if isTemporary { index += 1 }
@@ -70,8 +70,8 @@ extension StatementParser {
     ]
 
     private static func indexAfterExistenceClause(_ tokens: DDLTokens, _ index: Int) -> Int {
-        if tokens.explanation("if", "not", "exists", at: index) { return index + 3 }
-        return tokens.explanation("if", "exists", at: index) ? index + 2 : index
+        if tokens.words("if", "not", "exists", at: index) { return index + 3 }
+        return tokens.words("if", "exists", at: index) ? index + 2 : index
     }
 
     private mutating func noteCreateTable(_ tokens: DDLTokens, from index: Int) {
@@ -150,7 +150,7 @@ extension StatementParser {
 
     /// ON SCHEDULE … , up to DO
     private mutating func noteSchedule(_ tokens: DDLTokens) {
-        guard let schedule = tokens.all.first(where: { tokens.explanation("on", "schedule", at: $0) }) else { return }
+        guard let schedule = tokens.all.first(where: { tokens.words("on", "schedule", at: $0) }) else { return }
         let end = tokens.all.first { $0 > schedule && tokens.word($0) == "do" } ?? tokens.pieces.count
         if tokens.isNondeterministic(in: schedule + 2..<max(schedule + 2, end)) { found(.chanceInSchedule) }
     }
@@ -160,7 +160,7 @@ extension StatementParser {
         let isLocal = tokens.word(1) == "local" || tokens.word(1) == "no_write_to_binlog"
         guard isLocal || tokens.word(1) == "table" || tokens.word(1) == "tables" else { return }
         repeats(.analyze)
-        if isLocal, tokens.all.contains(where: { tokens.explanation("persistent", "for", at: $0) }) { found(.localStatistics) }
+        if isLocal, tokens.all.contains(where: { tokens.words("persistent", "for", at: $0) }) { found(.localStatistics) }
     }
 
     /// RENAME TABLE a TO b, …

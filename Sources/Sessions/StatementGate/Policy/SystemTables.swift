@@ -37,7 +37,7 @@ package enum SystemTables {
         while ["if", "not", "exists"].contains(tokens.word(first)) { first += 1 }
         switch verb {
         case .truncate, .alter: return [first]
-        case .create: return tokens.explanation("or", "replace", at: 1) ? [first] : []
+        case .create: return tokens.words("or", "replace", at: 1) ? [first] : []
         case .drop, .rename: return [first] + tokens.all.filter { tokens.isCharacter($0, ",") || tokens.word($0) == "to" }.map { $0 + 1 }
         default: return []
         }
