@@ -7,7 +7,7 @@ import NodeLogging
 import PeerProtocol
 import TLS
 
-/// The sessions of one loop: admits them, sweeps out those that hold a slot for nothing, and drains them at shutdown.
+/// The sessions of one loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
 package final class ClientService {
     private static let tickMs = 1000
     /// One address may hold this fraction of the slots without logging in.
@@ -142,7 +142,7 @@ package final class ClientService {
         // A login that waits for the database has its own time limit.
         if identity.isOverdue, !identity.isLoggingIn { session.disconnect(with: .loginTimedOut) }
         if let sinceMs = session.client?.stuckSinceMs, nowMs - sinceMs > Self.unreadMs {
-            environment.log.warning("a client was disconnected that did not read its reply", ["ms": "\(Self.unreadMs)"])
+            environment.log.warning("disconnected a client that did not read its reply", ["ms": "\(Self.unreadMs)"])
             session.close()
         }
         if environment.common.encryption.hasRevoked(session.client?.transport) {
@@ -173,7 +173,7 @@ package final class ClientService {
         if sessions.isEmpty { return whenDrained.take()?() ?? () }
         environment.loop.after(milliseconds: environment.settings.shutdown.drainMs) { [self] in
             guard !sessions.isEmpty else { return }
-            environment.log.warning("requests still running are given up", ["clients": "\(sessions.count)"])
+            environment.log.warning("abandoning the requests that are still running", ["clients": "\(sessions.count)"])
             for session in Array(sessions.values) { session.close() }
         }
     }

@@ -54,7 +54,7 @@ extension ClientRequest {
         guard bytes.first == Self.mark else { return nil }
         self =
             bytes.withUnsafeBytes { Self.unpacked(PayloadReader(UnsafeRawBufferPointer(rebasing: $0[1...]))) }
-            ?? .fatal(ReplyError(.badRequest, "this is no request of a node of this version; the connection is closed"))
+            ?? .fatal(ReplyError(.badRequest, "this request is not valid in this version's forwarding protocol; the connection is closed"))
     }
 
     private static func unpacked(_ bytes: PayloadReader) -> ClientRequest? {

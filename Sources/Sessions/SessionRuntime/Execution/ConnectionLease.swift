@@ -56,7 +56,7 @@ final class ConnectionLease {
     }
 
     func noQuorum(_ position: Position, hadState: Bool = false) -> ReplyError {
-        let (timeoutMs, state) = (environment.settings.replication.ackTimeoutMs, "; the session's settings and state are gone, it goes on as new")
+        let (timeoutMs, state) = (environment.settings.replication.ackTimeoutMs, "; the session's settings and state are gone, and it was reset")
         let message = "not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) tells when it does"
         return ReplyError(.noQuorum, message + (hadState ? state : ""))
     }

@@ -101,10 +101,10 @@ struct DDLPreflight {
 }
 
 extension TablePrecondition {
-    /// As it is written in SQL.
+    /// The quoted table name, qualified by its database if it has one.
     var name: [UInt8] { (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table) }
 
-    /// One row about the table; none, or one of NULLs, where there is no such table.
+    /// Returns a query for one row of table metadata. If the table does not exist, the row is missing or its engine is NULL.
     fileprivate func shapeQuery(_ charset: String) -> [UInt8] {
         let schema = database.map { SQLText.literal($0, in: charset) } ?? "DATABASE()"
         let name = SQLText.literal(table, in: charset)
@@ -137,7 +137,7 @@ extension TablePrecondition {
         }
     }
 
-    /// Nil where it depends on whether there are rows.
+    /// Whether the metadata satisfies the precondition. Returns nil if that depends on the table's rows.
     fileprivate func isRight(_ shape: SmallResult) -> Bool? {
         let isInnoDB = shape["engine"] == "InnoDB"
         switch question {

@@ -1,24 +1,24 @@
-/// Which kinds of reads have proven fast, so that they may share a connection with others.
+/// Tracks which statement shapes have proven fast enough to share a connection with other sessions' reads.
 ///
-/// A kind is a text's shape. A table of fixed size: a kind that falls on another's place takes it, and proves itself again.
+/// The hash table has a fixed size. On a collision the new shape replaces the old one, which must then qualify again.
 struct FastReadTracker {
-    /// So many runs show whether a kind is fast.
+    /// The number of runs before a shape can qualify as fast.
     private static let runsNeeded: UInt8 = 8
-    /// So many do for one that had been taken for fast and held others up.
+    /// The number of runs for a shape that had qualified and was then disqualified.
     private static let runsNeededAgain: UInt8 = 200
     private static let places = 1 << 12
-    /// What the runs of a fast kind take on average, in nanoseconds.
+    /// The highest average duration of a fast shape.
     private static let fastNanoseconds: UInt64 = 2_000_000
-    /// So many statements beside it let a run take twice as long.
+    /// With this many concurrent statements, a run may take twice as long.
     private static let neighboursToDouble: UInt64 = 8
-    /// What the reply of a fast run may have, in bytes.
+    /// The largest reply of a fast run.
     private static let replyBytesMax: UInt64 = 16 << 10
 
     private struct Entry {
         var shape: UInt64 = 0
         var runs: UInt8 = 0
         var needed = FastReadTracker.runsNeeded
-        /// Of the last dozen runs or so.
+        /// A moving average over roughly the last dozen runs.
         var averageNanoseconds: UInt64 = 0
         var isFast: Bool { runs >= needed && averageNanoseconds <= FastReadTracker.fastNanoseconds }
     }
@@ -32,7 +32,7 @@ struct FastReadTracker {
         return entries[place].shape == shape && entries[place].isFast
     }
 
-    /// A run on a connection of its own is over, or one on a shared connection that nobody used before it.
+    /// Records a run on a dedicated connection, or on a shared one with no statement ahead of it.
     mutating func ran(_ shape: UInt64, nanoseconds: UInt64, neighbours: Int, replyBytes: UInt64) {
         guard replyBytes <= Self.replyBytesMax else { return unfit(shape) }
         let place = place(shape)
@@ -43,7 +43,7 @@ struct FastReadTracker {
         if entries[place].runs < entries[place].needed { entries[place].runs += 1 }
     }
 
-    /// It held others up, changed something, gave much back, or somebody asked about it afterwards.
+    /// Disqualifies a shape that delayed other reads, changed state, returned a large reply, or whose diagnostics were requested.
     mutating func unfit(_ shape: UInt64) {
         let place = place(shape)
         let known = entries[place].shape == shape ? entries[place] : Entry(shape: shape)

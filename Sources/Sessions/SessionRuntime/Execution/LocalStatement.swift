@@ -40,7 +40,7 @@ struct LocalStatement {
 extension ReplyError {
     static let diagnosticsGone = ReplyError(
         .diagnosticsGone,
-        "the last statement's warnings and counts are gone: its database connection serves others now; run both within a transaction")
+        "the last statement's warnings and counts are gone: its database connection was reused; run both statements in one transaction")
 
     /// The connection to the local database broke during a statement.
     static func localConnectionLost(_ error: DatabaseError, hadState: Bool, isRolledBack: Bool = false) -> ReplyError {

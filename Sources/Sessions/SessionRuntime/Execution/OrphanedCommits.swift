@@ -2,11 +2,12 @@ import EventLoop
 import MariaDBConnector
 import NodeCore
 
-/// Connections whose commits wait though nobody waits for them: their clients were told, or are gone. Each ends by itself.
+/// Holds connections whose commits are still waiting after their clients got an error or disconnected. Each is closed when its commit ends.
 final class OrphanedCommits {
     private let pool: ConnectionPool
     private var all: [ObjectIdentifier: MariaDBConnection] = [:]
-    /// Those that others may take the places of: the database has room for some beyond the pool's. Further ones keep their places there.
+    /// The connections that moved to an overflow slot, which frees their pool slot. Overflow slots are limited, so the rest stay in the
+    /// pool.
     private var besides: Set<ObjectIdentifier> = []
 
     init(_ pool: ConnectionPool) { self.pool = pool }
@@ -20,7 +21,7 @@ final class OrphanedCommits {
         pool.letGo(connection)
     }
 
-    /// The statement on a connection is through, whoever's it is.
+    /// Called when a statement ends on any connection, orphaned or not.
     func ended(_ connection: MariaDBConnection) {
         let id = ObjectIdentifier(connection)
         guard all.removeValue(forKey: id) != nil else { return }

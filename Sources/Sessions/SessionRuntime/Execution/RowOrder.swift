@@ -4,18 +4,18 @@ import MySQLProtocol
 import NodeCore
 import StatementGate
 
-/// Gives the rows of a table without an ordering key the same order on every node, for what goes by it: by all of their columns, which is replicated as
-/// a definition of its own.
+/// Sorts a table without an ordering key by all of its columns, before DDL whose result depends on the row order. The sort is replicated as
+/// a separate ALTER TABLE, so the order is the same on every node.
 struct RowOrder {
-    /// Sorting compares no more than 1,024 bytes of a value, of up to eight for a character.
+    /// The server sorts by only the first 1,024 bytes of a value, and a character takes up to eight.
     private static let charactersMax = 100
 
     let table: [UInt8]
     private let numbered: [UInt8]?
-    /// In SQL, with those that are compared by a collation.
+    /// The quoted column names. `isText` is true if the column has a collation.
     private let columns: [(name: [UInt8], isText: Bool)]
 
-    /// The columns of the table, in rows of name in hexadecimal and whether it is text.
+    /// Returns a query that lists the table's columns: the name in hexadecimal, and whether it is a text column.
     static func query(_ look: TablePrecondition, _ charset: String) -> [UInt8] {
         let schema = look.database.map { SQLText.literal($0, in: charset) } ?? "DATABASE()"
         return Array(
@@ -25,7 +25,8 @@ struct RowOrder {
             """.utf8)
     }
 
-    /// Nil where the columns aren't known. Of the column `numbered` the greatest value comes first: the server numbers rows behind the greatest that it has met.
+    /// Returns nil if `found` is not a valid list of columns. The AUTO_INCREMENT column `numbered` is sorted in descending order, because
+    /// the server continues numbering after the greatest value it has seen.
     init?(_ table: [UInt8], numbered: [UInt8]?, _ found: SmallResult) {
         self.table = table
         self.numbered = numbered
@@ -44,7 +45,8 @@ struct RowOrder {
         return stride(from: 0, to: digits.count, by: 2).map { UInt8(digits[$0] << 4 | digits[$0 + 1]) }
     }
 
-    /// 1 where rows that sort alike are the same: then it doesn't matter in which order they come. The table is named once: it may be locked.
+    /// A query that returns 1 if rows that sort as equal are identical, so that the order is deterministic. It names the table only once,
+    /// because it may run under LOCK TABLES.
     var isCertainQuery: [UInt8] {
         var doubts = Array("FALSE".utf8)
         for column in columns where column.isText {

@@ -90,7 +90,7 @@ struct StatementRunner {
             // This pins the session, so that the variable is right after its next write.
             recordEffects(of: statement, on: connection)
             let own = scope.local.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
-            let message = "@@last_gtid is another session's on this database connection: \(own); from the next write on it is right"
+            let message = "@@last_gtid is another session's on this database connection: \(own); it is correct after the next write"
             return refuse(statement, ReplyError(.diagnosticsGone, message))
         }
         lease.mayCommit = statement.kind.mayCommit
@@ -234,7 +234,7 @@ struct StatementRunner {
         let error =
             environment.role == .master
             ? ReplyError(.notReady, "the master is being changed, and nothing of this was done; try again shortly")
-            : ReplyError(.notMaster, "this changes data, by a function that it calls perhaps, which a slave does not; \(advice)")
+            : ReplyError(.notMaster, "this changes data, possibly through a function, and a slave is read-only; \(advice)")
         if mayBeRerouted { return statement.done(.rejected(error)) }
         stream.fail(error)
         statement.done(.failed(error.code))

@@ -24,7 +24,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     private var greeting: [UInt8]? = []
     var onSendBufferDrained: (() -> Void)?
 
-    /// Takes the descriptor over.
+    /// Takes ownership of the descriptor.
     init(
         _ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to address: String, _ owner: any ForwardedConnectionOwner
     ) throws(SystemError) {
@@ -40,7 +40,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
 
-    /// Nothing is told after this.
+    /// The owner receives no more callbacks after this.
     func close() {
         owner = nil
         channel.close()
@@ -68,7 +68,7 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         owner?.connectionEnded(isMalformed: true)
     }
 
-    /// Gives what comes behind it.
+    /// Consumes the greeting line, and returns the bytes that follow it.
     private func takeGreeting(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
         guard var line = greeting else { return bytes }
         let end = bytes.firstIndex(of: UInt8(ascii: "\n"))

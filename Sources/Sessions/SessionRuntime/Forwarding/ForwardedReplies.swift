@@ -5,7 +5,7 @@ import MySQLProtocol
 import SessionMachine
 import StatementGate
 
-/// On the master: tells the slave's node that passes a session on what comes of it.
+/// On the master: encodes the replies of a forwarded session and sends them to the slave.
 final class ForwardedReplies: ReplySink {
     private let channel: Channel
     private var sequence: UInt8 = 0

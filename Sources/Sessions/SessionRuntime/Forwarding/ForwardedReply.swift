@@ -3,13 +3,13 @@ import MySQLProtocol
 import SessionMachine
 import StatementGate
 
-/// A part of a reply on its way from the master's node to the slave's that passed the statement on: as the database gave it, so that any front end can write it.
+/// One part of the master's reply to a forwarded statement. It keeps the database's format, so that any front end can encode it.
 ///
-/// Each is a packet: a byte for its kind, then what belongs to it. Behind the last part of a reply comes `settled`.
+/// Each part is one packet: a byte for its kind, then its payload. `settled` follows the last part of a reply.
 enum ForwardedReply {
     enum Kind: UInt8 { case column = 1, lastColumn, row, rowPiece, ended, failed, done, settled, prepared, wantsFile, progress }
 
-    /// One is larger by no more than a row that is forwarded whole, and what stands before it.
+    /// The largest part. It must fit a row that is forwarded unsplit, and its header.
     static let bytesMax = 4 << 20
 
     case column(ColumnDefinition, isLast: Bool)
@@ -21,10 +21,10 @@ enum ForwardedReply {
     case ended(ResultEnd)
     case failed(ReplyError)
     case done([ReplyField])
-    /// What the session holds on the master now, and how texts are read there.
+    /// The state that now pins the session on the master, and its lexical mode there.
     case settled(PinReasons, LexicalMode)
 
-    /// Nil where the packet is none of these.
+    /// Returns nil if the packet is malformed or of an unknown kind.
     init?(_ payload: UnsafeRawBufferPointer) {
         guard let kind = payload.first.flatMap(Kind.init) else { return nil }
         let rest = UnsafeRawBufferPointer(rebasing: payload[1...])
@@ -128,7 +128,7 @@ extension ResultEnd {
 }
 
 extension ReplyError {
-    /// Nil: a code that this node does not know.
+    /// Returns nil for an error code that this node does not know.
     fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let (number, word, state) = (try reader.integer(UInt16.self), try reader.text(), try reader.text())
         let message = try reader.lengthEncodedString()

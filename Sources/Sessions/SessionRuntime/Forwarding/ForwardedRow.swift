@@ -1,10 +1,10 @@
 import MariaDBConnector
 import MySQLProtocol
 
-/// A large row of a reply that is forwarded, of which the master's node sends pieces: held until it is whole, so that an error can follow the row before it where
-/// the master goes.
+/// Reassembles a large row that the master sends in chunks. If the master fails in the middle of the row, the client has no partial row and
+/// can still receive an error.
 struct ForwardedRow {
-    /// A longer one goes to the client as it comes. All of that is in the first packet of the row.
+    /// A longer row is streamed to the client. The buffered bytes all belong to the row's first packet.
     private static let heldBytesMax = 4 << 20
 
     private var held: [UInt8] = []

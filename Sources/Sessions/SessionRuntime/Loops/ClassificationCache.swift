@@ -1,6 +1,6 @@
 import StatementGate
 
-/// What the texts of prepared statements would do: they come again and again. Whether that is allowed is decided anew each time.
+/// Caches the classification of prepared statements, whose texts repeat. The gate still decides on every execution whether one is allowed.
 struct ClassificationCache {
     private static let countMax = 1024
     private static let textBytesMax = 4096
@@ -14,12 +14,12 @@ struct ClassificationCache {
 
     private var known: [Key: Classification] = [:]
 
-    /// As `classify`.
+    /// Returns the same result as `classify`, from the cache if possible.
     mutating func read(_ sql: [UInt8], mode: LexicalMode, prepared: PreparedStatements) -> Result<Classification, ClassificationError> {
         let isKept = sql.count <= Self.textBytesMax && prepared.isEmpty
         if isKept, let found = known[Key(sql: sql, mode: mode)] { return .success(found) }
         let result = sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
-        // Not what may hold a password.
+        // Account statements are not cached, because they may contain a password.
         if isKept, case .success(let what) = result, !what.classes.contains(.accounts) {
             if known.count >= Self.countMax { known = [:] }
             known[Key(sql: sql, mode: mode)] = what

@@ -1,17 +1,17 @@
 package import MariaDBConnector
 import StatementGate
 
-/// How clients reach the node's database, as the node's role wants it.
+/// The connection settings and accounts for clients' statements on the local database. They depend on the node's role.
 package struct ClientDatabase: Sendable {
-    /// For connections that are opened from now on; nil: clients' statements can't run now.
+    /// The target of new connections. Nil if clients' statements cannot run now.
     package let target: DatabaseTarget?
-    /// What sessions begin with there.
+    /// The initial state of a session on that database.
     let defaults: SessionDefaults
-    /// As whom a bare statement runs that clients' own account can't, where they have none.
+    /// The accounts that run administration statements for which the shared client account lacks the privileges.
     package let administrator, granting: DatabaseAccount?
 
-    /// As whom a bare statement runs where clients have no accounts; nil: as any other. `isOperator`: who can open the database's own socket, too, and so may
-    /// hand on every right.
+    /// Returns the account that runs an administration statement if clients have no accounts, or nil if it needs no special one.
+    /// - Parameter isOperator: whether the client could also open the database's own socket, and may therefore grant every privilege.
     func account(for office: Classification.AdminScope, isOperator: Bool) -> DatabaseAccount? {
         switch office {
         case .server: administrator

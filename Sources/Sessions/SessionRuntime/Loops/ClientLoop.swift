@@ -6,7 +6,7 @@ import NodeCore
 import NodeLogging
 package import SystemIO
 
-/// Threads for loops that serve clients.
+/// The threads and event loops that serve clients.
 @LoopActor package struct ClientThreads {
     let all: [(LoopExecutor, EventLoop)]
     let http: (LoopExecutor, EventLoop)
@@ -23,21 +23,21 @@ package import SystemIO
     }
 }
 
-/// A loop that serves clients, with the thread that it runs on. What it owns is not Sendable, so it stays here: the compiler sees to that.
+/// An event loop that serves clients, and its thread. Its state is not Sendable, so the compiler confines it to that thread.
 package actor ClientLoop {
     private nonisolated let executor: LoopExecutor
     package nonisolated var unownedExecutor: UnownedSerialExecutor { executor.asUnownedSerialExecutor() }
     package private(set) var service: ClientService?
     nonisolated let meter = LoopMeter()
 
-    /// Runs on that executor, which has a loop already or is to get one.
+    /// The actor runs on `executor`, which may get its event loop later.
     init(_ executor: LoopExecutor) { self.executor = executor }
 
     func begin(_ loop: sending EventLoop, _ common: SharedClientState, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
         service = ClientService(SessionEnvironment(loop, common, services, node, log: log, meter: meter))
     }
 
-    /// Runs `body` here, in a turn of the loop; in the order in which it is given.
+    /// Runs `body` in a turn of this loop. Calls run in the order in which they were posted.
     package nonisolated func post(_ body: @escaping @Sendable (ClientService) -> Void) {
         executor.post { self.assumeIsolated { if let service = $0.service { body(service) } } }
     }

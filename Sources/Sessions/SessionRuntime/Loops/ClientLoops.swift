@@ -11,20 +11,20 @@ package import PeerProtocol
 import TLS
 import Telemetry
 
-/// The node's side of the loops that serve clients: spreads connections over them, and tells them what the node is and how its database is reached.
+/// The node's handle on the client loops: distributes connections among them, and publishes the node's state and database target to them.
 ///
-/// Whatever is told goes at the end of a turn, all of it in its order, so that no session sees the node between two states.
+/// Updates are sent in order, as one batch at the end of a turn, so that no session sees the node between two states.
 @LoopActor package final class ClientLoops: TurnEndWork {
-    /// Some of what sessions go by changes with time alone.
+    /// The interval of polling the node's facts, some of which change with time alone.
     private static let lookMs = 50
 
     private let context: NodeContext
     private let facts: @LoopActor () -> NodeFacts
     package let common: SharedClientState
     private let clients: [ClientLoop]
-    /// For those who look after the node, on its own loop: however busy clients keep theirs.
+    /// Serves operators on the node's own loop, so that busy client loops cannot delay them.
     private let operators: ClientLoop
-    /// Busy clients hold up no probe, and a flood of requests no client and no election.
+    /// HTTP has its own loop, so that busy clients delay no health probe, and a flood of HTTP requests delays no client or election.
     private let http: ClientLoop
     package let rights: PrivilegeWatch
     private let views: SessionViewDetector
@@ -36,7 +36,7 @@ import Telemetry
     private var isPublishScheduled = false
     private var next = 0
 
-    /// - Parameter facts: what the node is now.
+    /// - Parameter facts: returns the node's current state.
     package init(
         _ context: NodeContext, on threads: ClientThreads, delegate: any SessionDelegate, admin: any AdminHandler,
         facts: @escaping @LoopActor () -> NodeFacts
@@ -53,14 +53,14 @@ import Telemetry
         upkeep = OutcomeMaintenance(context, common.outcomes) { facts().writeRefusal != nil }
         told = facts()
         operators = ClientLoop(LoopActor.executor)
-        // It is this very loop, and this its thread.
+        // This is safe because `operators` runs on the current loop and thread.
         nonisolated(unsafe) let own = context.loop
         let (common, told, log) = (common, told, context.log)
         let services = NodeServices(delegate: delegate, logins: logins, admin: admin)
         operators.assumeIsolated { $0.begin(own, common, services, told, log: log) }
         func begin(_ executor: LoopExecutor, _ loop: EventLoop) -> ClientLoop {
             let new = ClientLoop(executor)
-            // Nobody else has it.
+            // This is safe because no other thread uses the new loop.
             nonisolated(unsafe) let made = loop
             executor.post { new.assumeIsolated { $0.begin(made, common, services, told, log: log) } }
             return new
@@ -79,22 +79,22 @@ import Telemetry
 
     // MARK: Connections
 
-    /// Has the loop whose turn it is serve a newcomer.
+    /// Runs `body`, which serves a new connection, on the next client loop in round-robin order.
     package func serve(_ body: @escaping @Sendable (ClientService) -> Void) {
         next = (next + 1) % clients.count
         clients[next].post(body)
     }
 
-    /// The same for somebody who looks after the node.
+    /// Runs `body` on the loop that serves operators.
     package func serveOperator(_ body: @escaping @Sendable (ClientService) -> Void) { operators.post(body) }
     package func serveHTTP(_ body: @escaping @Sendable (ClientService) -> Void) { http.post(body) }
 
-    // MARK: Telling
+    // MARK: Publishing
 
-    /// The node may be another than it was.
+    /// Called when the node's facts may have changed.
     package func nodeChanged() { schedulePublish() }
 
-    /// Every loop hears it, behind what was told before.
+    /// Broadcasts a message to every loop, after all earlier messages.
     package func tell(_ message: @escaping @Sendable (ClientService) -> Void) {
         messages.append(message)
         schedulePublish()
@@ -132,13 +132,13 @@ import Telemetry
 
     // MARK: The database
 
-    /// The node's own connections follow it; nil: it is down.
+    /// Sets the target of each loop's administrator connection. Nil means that the database is down.
     package func look(by administrator: DatabaseTarget?) { tell { $0.environment.lookups.use(administrator) } }
 
-    /// The server was started.
+    /// Called when the database server has started.
     package func databaseStarted() { views.begin() }
 
-    /// A client changed the server's variables. `done` hears whether new connections are to begin otherwise.
+    /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new connections changed.
     package func reloadDefaults(_ done: @escaping @LoopActor (Bool) -> Void) {
         let old = defaults
         loadDefaults { [self] error in
@@ -147,7 +147,7 @@ import Telemetry
         }
     }
 
-    /// `done` hears what is wrong, or nil once it is known what sessions begin with there.
+    /// Reads the session defaults from the database. `done` receives the error, or nil on success.
     package func loadDefaults(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
         context.database.control.query(SessionDefaults.query) { [self] result in
             switch result {
@@ -159,12 +159,12 @@ import Telemetry
         }
     }
 
-    /// Clients' connections are opened as the node's role wants it from now on; those that sessions keep stay as they are.
+    /// Opens new database connections with the settings for the node's current role. Pinned connections stay as they are.
     package func open() {
         let settings = context.settings
-        // Clients' sessions start alike on every connection: how their SQL is read must be what the gate thinks it is.
+        // Every connection gets the same setup, so that the server parses SQL as the gate does.
         var setup = [defaults.setup(statementMs: settings.limits.statementMs, waitTimeoutS: DatabaseServer.waitTimeoutS)]
-        // A second wall behind the gate, whatever the account may do.
+        // A second line of defense behind the gate, independent of the account's privileges.
         if facts().role == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
         let target = context.database.server?.client(
             setup: setup, multiStatements: settings.session.multiStatements || settings.mysql.multiStatements)
@@ -175,28 +175,28 @@ import Telemetry
         tell { $0.use(database) }
     }
 
-    /// Clients' statements can't run for now.
+    /// Stops running clients' statements until `open` is called.
     package func close() {
         logins.use(nil)
         tell { $0.environment.closeDatabase() }
     }
 
-    // MARK: Time and end
+    // MARK: Timers, queries and shutdown
 
-    /// To be called once a second.
+    /// Must be called once a second.
     package func tick() {
         guard context.database.server?.endpoint != nil else { return }
         rights.tick()
         views.look()
     }
 
-    /// Takes over what can change while the node runs.
+    /// Applies the settings that can change at run time.
     package func reload() { common.output.bytesMax = context.settings.limits.allOutputBytes }
 
     package func reportShortage(of kind: ResourceShortages.Kind) { if common.reportShortage(of: kind) { context.log.warning(kind.event) } }
 
-    /// Sessions that write here, or have a transaction open: by the server's numbers of their connections. Transactions that have only read, and that nobody
-    /// went on with for so long, are ended first. What was told before holds by then.
+    /// Finds the database connection IDs of the sessions that are writing or have an open transaction, after all earlier messages are
+    /// applied. Transactions that have only read and have been idle for `milliseconds` are ended first.
     package func findActiveConnections(endingReadersAfterMs milliseconds: Int, _ done: @escaping @LoopActor ([UInt]) -> Void) {
         gather({ $0.activeConnections(endingReadersAfterMs: milliseconds) }) { done($0.flatMap { $0 }) }
     }
@@ -205,14 +205,14 @@ import Telemetry
         gather({ $0.perform(kill) }) { done($0.max() ?? .unknown) }
     }
 
-    /// Of `SessionRow.columns`; put together beside the loops that others wait for, as the next.
+    /// Returns rows of `SessionRow.columns`. They are built on the HTTP loop, so that neither clients nor the node are delayed.
     package func sessions(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         gather({ $0.sessions.values.map(\.row) }) { [http] found in
             http.post { SessionRow.list(found.flatMap { $0 }, $0.environment) { rows in LoopActor.post { done(rows) } } }
         }
     }
 
-    /// Of `DigestTable.columns`.
+    /// Returns rows of `DigestTable.columns`, also built on the HTTP loop.
     package func digests(most: Int, _ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         http.post { [all] _ in
             let rows = all.reduce(into: DigestTable()) { $0.add($1.meter.digests) }.rows(most: most)
@@ -220,7 +220,7 @@ import Telemetry
         }
     }
 
-    /// Lets running requests finish, within the limit; `done` is called once all clients are gone.
+    /// Lets running requests finish within `shutdown.drainMs`, and calls `done` once all clients are gone.
     package func drain(_ done: @escaping @LoopActor () -> Void) {
         let drained = Gathering<Bool>(all.count) { _ in done() }
         tell { service in service.drain { LoopActor.post { drained.add(true) } } }
@@ -231,7 +231,7 @@ import Telemetry
         tell { $0.environment.end() }
     }
 
-    /// Asks every loop, behind what was told before.
+    /// Runs `question` on every loop, after all earlier messages, and collects the results.
     private func gather<Value: Sendable>(_ question: @escaping @Sendable (ClientService) -> Value, _ done: @escaping @LoopActor ([Value]) -> Void) {
         let answers = Gathering<Value>(all.count, done)
         tell { service in
@@ -241,7 +241,7 @@ import Telemetry
     }
 }
 
-/// What several loops answer, until all have.
+/// Collects one result from each loop, and calls `done` when it has them all.
 @LoopActor private final class Gathering<Value: Sendable> {
     private var left: Int
     private var values: [Value] = []

@@ -2,7 +2,7 @@ import EventLoop
 import NodeCore
 import NodeLogging
 
-/// What a node ran out of lately, so that somebody was turned away.
+/// Tracks the resources that the node recently ran out of, causing it to reject or delay clients.
 package struct ResourceShortages: Sendable {
     package enum Kind: CaseIterable, Sendable { case descriptors, places, databaseConnections, requestMemory, replyMemory }
 
@@ -10,7 +10,7 @@ package struct ResourceShortages: Sendable {
 
     private var lastMs: [Kind: Int] = [:]
 
-    /// True where that is news.
+    /// Records a shortage. Returns true if there was no recent one of this kind.
     mutating func met(_ kind: Kind, nowMs: Int) -> Bool {
         let isNew = !isMet(kind, nowMs)
         lastMs[kind] = nowMs
@@ -21,26 +21,26 @@ package struct ResourceShortages: Sendable {
 }
 
 extension ResourceShortages.Kind {
-    /// For the log.
+    /// The log message.
     var event: String {
         switch self {
         case .descriptors: "no descriptor left for new clients; raise the open-files limit"
-        case .places: "clients are turned away: limits.connectionsMax are connected"
-        case .databaseConnections: "the database turns connections away: max_connections are open"
-        case .requestMemory: "requests are refused: clients' requests together take limits.allRequestBytes"
-        case .replyMemory: "replies are held up: those that clients don't read take limits.allOutputBytes"
+        case .places: "rejecting clients: limits.connectionsMax is reached"
+        case .databaseConnections: "the database is rejecting connections: max_connections is reached"
+        case .requestMemory: "rejecting requests: their total size has reached limits.allRequestBytes"
+        case .replyMemory: "delaying replies: unread replies have reached limits.allOutputBytes"
         }
     }
 
-    /// For `health`.
+    /// The message that `health` reports.
     var sentence: String {
         switch self {
-        case .descriptors: "Clients are turned away: the node has no descriptor left for them (raise its open-files limit)."
-        case .places: "Clients are turned away: all places are taken (limits.connectionsMax)."
+        case .descriptors: "Clients are being rejected: the node has no descriptor left for them (raise its open-files limit)."
+        case .places: "Clients are being rejected: all connection slots are in use (limits.connectionsMax)."
         case .databaseConnections:
-            "The database turns connections away: all that it takes are open (max_connections, error 1040); end those that are not the node's."
-        case .requestMemory: "Requests are refused: those of all clients together take all the memory that they may (limits.allRequestBytes)."
-        case .replyMemory: "Replies are held up: clients don't read theirs, which take all the memory that they may (limits.allOutputBytes)."
+            "The database is rejecting connections: it is at its limit (max_connections, error 1040); close those that bypass the node."
+        case .requestMemory: "Requests are being rejected: the memory for clients' requests is used up (limits.allRequestBytes)."
+        case .replyMemory: "Replies are being delayed: the memory for replies that clients have not read is used up (limits.allOutputBytes)."
         }
     }
 }

@@ -5,7 +5,7 @@ import NodeCore
 import SessionMachine
 import StatementGate
 
-/// What clients' sessions begin with in this node's database: what the gate has to know of them, and what their connections are set up with.
+/// The initial settings of clients' sessions on the local database. The gate needs them, and new connections are set up with them.
 struct SessionDefaults: Equatable {
     private(set) var sqlMode: String
     let values: ServerVariableDefaults
@@ -13,7 +13,7 @@ struct SessionDefaults: Equatable {
     let isKnown: Bool
     /// Whether a driver's session begins with autocommit on. Pooled connections and text sessions always do.
     let autocommit: Bool
-    /// The number of the server's collation, for the greeting.
+    /// The ID of the server's collation, for the greeting.
     let collation: UInt8
     /// `max_allowed_packet`
     let packetBytes: Int
@@ -29,9 +29,10 @@ struct SessionDefaults: Equatable {
         values = ServerVariableDefaults(variables)
     }
 
-    /// Those of the variables that this server has; what belongs to sessions alone begins with their own value.
+    /// Reads the defaults of the variables that this server has: the global value, or the session value of a session-only variable.
     ///
-    /// The greeting has one byte for the collation. If the server's has a larger number, the first one of its character set stands for it.
+    /// The greeting has one byte for the collation. If the server's has a larger ID, the first collation of its character set is used
+    /// instead.
     static let query: String = {
         let names = SessionVariables.watched + SessionVariables.globalsAffectingDDL.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
         return """
@@ -47,14 +48,15 @@ struct SessionDefaults: Equatable {
 
     var lexicalMode: LexicalMode { LexicalMode(sqlMode: sqlMode) }
 
-    /// As the server's are now, while sessions run: texts that wait were read by the rules before, so these stay until the database starts again.
+    /// Returns the new defaults, except for a `sql_mode` that changes how SQL is parsed. Queued statements were classified under the old
+    /// mode, so that stays until the database restarts.
     func renewed(by new: SessionDefaults) -> SessionDefaults {
         var new = new
         if new.lexicalMode != lexicalMode { new.sqlMode = sqlMode }
         return new
     }
 
-    /// Sessions start alike on every connection: how their SQL is read must be what the gate thinks it is, and the server tells what they change of it.
+    /// Returns the SQL that initializes every connection, so that the server parses SQL as the gate does and reports session state changes.
     func setup(statementMs: Int, waitTimeoutS: Int) -> String {
         """
         SET SESSION sql_mode='\(sqlMode)', autocommit=1, max_statement_time=\(Double(statementMs) / 1000), wait_timeout=\(waitTimeoutS), \

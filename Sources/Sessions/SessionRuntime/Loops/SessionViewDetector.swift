@@ -2,13 +2,14 @@ package import EventLoop
 import MariaDBConnector
 import NodeCore
 
-/// Whether there is a view that reads what is each session's own, as `LAST_INSERT_ID()`, itself or by a function.
+/// Detects views that read session state such as `LAST_INSERT_ID()`, directly or through a stored function.
 ///
-/// Nothing in a statement's text says that it reads such a view. While there is one, no read shares a connection with others', and what another session
-/// left in a connection is cleared away first.
+/// A statement's text does not show that it reads such a view. While one exists, reads do not share connections, and any state that another
+/// session left in a connection is cleared first.
 @LoopActor package final class SessionViewDetector {
     private static let changes = "SHOW GLOBAL STATUS LIKE 'Com_create_view'"
-    /// The server writes calls of stored functions as `name`(…). Its own views call its own functions, which read nothing of a session's.
+    /// The server stores calls of stored functions as `name`(…). Its built-in views are excluded, because their functions read no session
+    /// state.
     private static let any = """
         SELECT EXISTS(SELECT 1 FROM information_schema.views \
         WHERE definer <> 'mariadb.sys@localhost' AND view_definition REGEXP '(last_insert_id|row_count|found_rows|connection_id|lastval)[(]|`[(]') AS found
@@ -16,7 +17,7 @@ import NodeCore
 
     private let control: ControlConnection
     private let marks: SessionViewFlag
-    /// How many views had been made or changed when they were last looked at.
+    /// The value of `Com_create_view` at the last check.
     private var seen: String?
     private var found = false
     private var isLooking = false
@@ -27,13 +28,13 @@ import NodeCore
         marks.listen { [weak self] in LoopActor.post { self?.look() } }
     }
 
-    /// The server was started: it counts from the beginning.
+    /// Called when the server has started, which resets its counters.
     func begin() {
         (seen, isLooking, found) = (nil, false, false)
         marks.forget()
     }
 
-    /// To be called once a second while the database is up.
+    /// Checks the views again if any was created or altered. Must be called once a second while the database is up.
     func look() {
         guard !isLooking else { return }
         isLooking = true

@@ -1,22 +1,22 @@
 import Synchronization
 
-/// Whether there is a view that reads what is each session's own: see `SessionViewDetector`.
+/// A thread-safe flag: whether a view that reads session state may exist. See `SessionViewDetector`.
 package final class SessionViewFlag: Sendable {
     private struct State {
-        /// Looks that were asked for and are not answered: there may be one since.
+        /// The number of requested checks that have not completed. While there are any, such a view may exist.
         var asked = 1
         var look: (@Sendable () -> Void)?
     }
 
     private let state = Mutex(State())
-    /// The same at a glance, for every statement.
+    /// A lock-free copy of the result, because every statement reads it.
     private let may = Atomic(true)
 
     package init() {}
 
     var mayExist: Bool { may.load(ordering: .acquiring) }
 
-    /// Somebody has to know about now.
+    /// Requests a new check, and sets the flag until that completes.
     func ask() {
         let look = state.withLock { state in
             state.asked += 1
@@ -28,10 +28,10 @@ package final class SessionViewFlag: Sendable {
 
     func listen(_ look: @escaping @Sendable () -> Void) { state.withLock { $0.look = look } }
 
-    /// How many looks are asked for.
+    /// The number of pending check requests.
     var asked: Int { state.withLock(\.asked) }
 
-    /// So many are answered by that.
+    /// Records the result of a check that covers `answered` requests. Returns true if more are pending.
     func found(_ exist: Bool, answering answered: Int) -> Bool {
         state.withLock { state in
             state.asked -= min(answered, state.asked)
@@ -40,7 +40,7 @@ package final class SessionViewFlag: Sendable {
         }
     }
 
-    /// The server was started: nothing is known.
+    /// Discards the last result, because the server has restarted.
     func forget() {
         state.withLock { state in
             state.asked = 1

@@ -6,7 +6,7 @@ import NodeCore
 import Synchronization
 package import TLS
 
-/// What the loops that serve clients have in common. All of it is small, and may be used by any of them at any time.
+/// The state that all client loops share. It is small and thread-safe.
 package final class SharedClientState: Sendable {
     package let applied: AppliedPosition
     package let outcomes: OutcomeRegistry
@@ -17,7 +17,7 @@ package final class SharedClientState: Sendable {
     package let encryption: Encryption
     package let replicas = StockReplicas()
     package let slots: ClientSlots
-    /// Of clients' requests that are not whole, wait, or run; in bytes.
+    /// The total size in bytes of clients' incomplete, queued and running requests.
     private let requests = Atomic<Int>(0)
 
     private let shortages = Mutex(ResourceShortages())
@@ -25,7 +25,7 @@ package final class SharedClientState: Sendable {
     private let metDamage = Atomic<Bool>(false)
     /// Connections that sessions retain only for the diagnostics of their last statement.
     private let retained = Atomic<Int>(0)
-    /// - Parameter loops: those that serve clients.
+    /// - Parameter loops: the number of loops that serve clients.
     package init(
         _ applied: AppliedPosition, _ encryption: Encryption = Encryption(nil, isRequired: false), connectionsMax: Int, outputBytes: Int,
         loops: Int = 1
@@ -63,10 +63,10 @@ package final class SharedClientState: Sendable {
 
     // MARK: Shortages
 
-    /// True where that is news.
+    /// Records a shortage. Returns true if there was no recent one of this kind.
     func reportShortage(of kind: ResourceShortages.Kind) -> Bool { shortages.withLock { $0.met(kind, nowMs: EventLoop.nowMs()) } }
 
-    /// Whole sentences; nil: nobody was turned away lately.
+    /// Describes the recent shortages in complete sentences. Nil if there were none.
     package var shortageMessage: String? {
         let met = shortages.withLock { shortages in ResourceShortages.Kind.allCases.filter { shortages.isMet($0, EventLoop.nowMs()) } }
         return met.isEmpty ? nil : met.map(\.sentence).joined(separator: " ")

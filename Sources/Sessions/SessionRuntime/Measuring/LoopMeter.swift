@@ -1,9 +1,9 @@
 import Synchronization
 package import Telemetry
 
-/// What one loop has done. That loop writes it; it can be read however busy that is.
+/// The statistics of one loop. Only that loop writes them, and other threads can read them however busy it is.
 package final class LoopMeter: Sendable {
-    /// The node's own loop reads this one, so it is never held for longer than it takes to count.
+    /// The node's own loop takes this lock, so it is held only to update or copy the counters.
     private let counts = Mutex(LoopCounters())
     private let table = Mutex(DigestTable())
 

@@ -2,7 +2,7 @@ import EventLoop
 import StatementGate
 import Telemetry
 
-/// A client's statement, from its turn until it is answered.
+/// The timing and classification of a client's statement, from the start of its processing until its reply.
 struct MeasuredStatement: Sendable {
     private let sql: [UInt8]
     private let beganNs = EventLoop.now()
@@ -16,17 +16,18 @@ struct MeasuredStatement: Sendable {
         (reading, shape, isSingle) = ((what.classes, mode), what.shape, what.statementCount == 1)
     }
 
-    /// A quote too many makes names of values.
+    /// Discards the classification after a syntax error, because an unbalanced quote makes values look like identifiers.
     mutating func isMalformed() { (reading, shape) = (nil, 0) }
 
     var microseconds: Int { Int((EventLoop.now() - beganNs) / 1000) }
 
-    /// Where the gate can't tell values from the rest, nothing of it is shown.
+    /// The digest text. It is a placeholder if the gate could not distinguish the statement's values from the rest.
     func text(readBytesMax: Int = DigestText.readBytesMax) -> String {
         reading.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) } ?? "(not understood)"
     }
 
-    /// Its text, where it is a SET GLOBAL and nothing else. Such a one succeeds only for who has the right; an executable comment may hold what the server passes over.
+    /// The digest text if the statement is a single SET GLOBAL, which succeeds only with the privilege for it. Statements with executable
+    /// comments are excluded, because the server may skip their content.
     var globalSetting: String? {
         guard reading?.classes.contains(.serverAdministration) ?? false, isSingle else { return nil }
         guard !["/*!", "/*M!"].contains(where: { sql.contains(Array($0.utf8)) }) else { return nil }

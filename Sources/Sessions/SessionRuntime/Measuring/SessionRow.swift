@@ -1,13 +1,13 @@
 import EventLoop
 import MariaDBConnector
 
-/// One session, as `.sessions` tells it.
+/// One row of the `.sessions` output.
 package struct SessionRow: Sendable {
-    /// In the order in which they are listed.
+    /// The order of the cases is the sort order of the list.
     enum State: Comparable { case running, inTransaction, replica, loggingIn, idle }
 
     package static let columns = ["session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement"]
-    /// Of one node.
+    /// The most sessions that one node lists.
     static let countMax = 1000
     private static let textBytesMax = 256
 
@@ -18,13 +18,13 @@ package struct SessionRow: Sendable {
     let connectedMs: Int
     let state: State
     let sinceMs: Int
-    /// Its connection to this node's database, by the server's number.
+    /// The ID of the session's connection to the local database.
     let connection: UInt?
-    /// Nil where it runs nothing, or the database knows.
+    /// Nil if the session is idle or only the database knows what it waits for.
     let waitingFor: String?
     let statement: MeasuredStatement?
 
-    /// What the database says of its busy connections: their numbers, what they do, and which one holds a row lock that they want.
+    /// Lists the database's busy connections: the ID, the state, and the ID of a connection that blocks it with a row lock.
     static let question = """
         SELECT p.ID, p.STATE, MIN(b.trx_mysql_thread_id) FROM information_schema.PROCESSLIST p \
         LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID AND t.trx_state = 'LOCK WAIT' \
@@ -44,8 +44,8 @@ package struct SessionRow: Sendable {
         environment.lookups.query(question) { finish((try? $0.get().rows) ?? []) }
     }
 
-    /// Of `columns`: the busy ones first, and of those the oldest.
-    /// - Parameter answer: to `question`; empty where none came.
+    /// Builds the rows of `columns`, sorted by state and then by the longest time in that state.
+    /// - Parameter answer: the result of `question`, or empty if the database did not answer.
     static func table(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
         let holders = Dictionary(sessions.compactMap { session in session.connection.map { ("\($0)", session.number) } }) { first, _ in first }
         var waits: [UInt?: String] = [:]

@@ -1,7 +1,7 @@
 import ClusterModel
 import NodeCore
 
-/// The GTIDs of the last transactions that had ids, and which of them the table has not been told yet.
+/// Caches the GTIDs of the most recent transactions with IDs, and tracks which are not yet stored in the outcomes table.
 struct OutcomeCache {
     struct Entry: Equatable {
         let id: TransactionID
@@ -9,12 +9,12 @@ struct OutcomeCache {
     }
 
     private let entriesMax: Int
-    /// A ring: the entry of number n is at n modulo its length.
+    /// A ring buffer. Entry number n is at index n modulo `entriesMax`.
     private var ring: [Entry] = []
     private var numbers: [TransactionID: Int] = [:]
-    /// How many there ever were.
+    /// The total number of entries ever added.
     private var count = 0
-    /// Those before this number are stored.
+    /// The number of the first entry that is not yet stored.
     private var stored = 0
 
     init(entriesMax: Int) { self.entriesMax = entriesMax }
@@ -35,12 +35,12 @@ struct OutcomeCache {
         stored = max(stored, count - entriesMax)
     }
 
-    /// The oldest that are not stored, at most so many, and what to say to `store` when they are.
+    /// Returns up to `most` of the oldest unstored entries, and the value to pass to `store(upTo:)` once they are stored.
     func unstored(atMost most: Int) -> (entries: [Entry], end: Int) {
         let end = min(count, stored + most)
         let entries = (stored..<end).compactMap { number in
             let entry = ring[number % entriesMax]
-            // Told again under the same id, the last word counts.
+            // If an ID was added more than once, only its latest entry counts.
             return numbers[entry.id] == number ? entry : nil
         }
         return (entries, end)

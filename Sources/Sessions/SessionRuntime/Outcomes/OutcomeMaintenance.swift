@@ -6,24 +6,24 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 
-/// Looks after the table of outcomes on the master: stores GTIDs that have become known, removes what is old.
+/// Maintains the outcomes table on the master: stores the GTIDs of committed transactions, and deletes expired rows.
 ///
-/// Its writes wait for other nodes as any, so they go over a connection of their own.
+/// Its writes wait for a quorum like any others, so it has its own connection.
 @LoopActor package final class OutcomeMaintenance: TransactionIDKeeper {
     private static let everyMs = 1000
     private static let rowsMax = 500
     private static let expiryEveryMs = 60_000
     private static let dayMs: UInt64 = 86_400_000
-    /// Small steps between clients' transactions, none of which may wait for long.
+    /// These settings keep the maintenance from blocking clients' transactions for long.
     private static let setup = ["SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED", "SET SESSION innodb_lock_wait_timeout=1"]
 
     private let context: NodeContext
     private let outcomes: OutcomeRegistry
-    /// A write would only wait now.
+    /// Whether a write would block now.
     private let writesWouldBlock: @LoopActor () -> Bool
     private let connection: ControlConnection
     private var timer: TimerID?
-    /// Grows with each beginning and end: what was asked before answers for nobody.
+    /// A generation number that increases at each start and stop, so that results of earlier queries are ignored.
     private var life = 0
     private var isRunning = false
     private var expiryDueMs = 0
@@ -35,7 +35,7 @@ import NodeLogging
         connection = ControlConnection(context.loop)
     }
 
-    /// The time goes on from what the table holds.
+    /// Starts the `ClusterUptimeClock` from the latest time in the table. `done` receives an error message, or nil on success.
     package func readTime(_ done: @escaping @LoopActor (String?) -> Void) {
         context.database.control.query(OutcomeTable.latest) { [outcomes] result in
             switch result {
@@ -47,12 +47,12 @@ import NodeLogging
             case .failure(let error) where OutcomeTable.missing.contains(error.number):
                 outcomes.time = ClusterUptimeClock(after: nil, wallMs: WallClock.milliseconds(), nowMs: EventLoop.nowMs())
                 done(nil)
-            case .failure(let error): done("the age of transactions' ids can't be read: \(error)")
+            case .failure(let error): done("cannot read the latest time from ddbnode.outcomes: \(error)")
             }
         }
     }
 
-    /// Looks after it from now on.
+    /// Starts the periodic maintenance.
     package func serve() {
         end()
         guard var target = context.administrator else { return }
@@ -62,7 +62,7 @@ import NodeLogging
     }
 
     package func rest() {
-        // With the database its sessions end.
+        // The database's sessions end with it, so none can still be committing.
         outcomes.removeLost()
         end()
     }
@@ -75,7 +75,7 @@ import NodeLogging
         connection.use(nil)
     }
 
-    /// Runs a statement; nobody hears of it when the database went meanwhile.
+    /// Runs a statement. `done` is not called if the maintenance was stopped or restarted meanwhile.
     private func query(_ sql: String, done: @escaping @LoopActor (Result<SmallResult, DatabaseError>) -> Void) {
         let asked = life
         connection.query(sql) { [weak self] in
@@ -84,7 +84,7 @@ import NodeLogging
         }
     }
 
-    // MARK: From time to time
+    // MARK: Periodic work
 
     private func tickLater() {
         timer = context.loop.after(milliseconds: Self.everyMs) { [weak self] in
@@ -119,7 +119,7 @@ import NodeLogging
         isRunning = true
         let keepMs = UInt64(context.settings.outcomes.keepMs)
         let (now, horizon) = (time.ms(nowMs: EventLoop.nowMs()), time.horizon(keepMs: keepMs, nowMs: EventLoop.nowMs()))
-        // A master's last ones, which it did not complete, may be later than the time that is known by as much as ids are kept.
+        // A former master's last rows, whose GTIDs it never stored, may be ahead of the clock by up to the retention time.
         query(OutcomeTable.expire(before: horizon, after: now &+ keepMs &+ Self.dayMs, rowsMax: Self.rowsMax)) { [self] result in
             isRunning = false
             let isFull = (try? result.get()).map { $0.rows.count == Self.rowsMax } ?? false

@@ -7,14 +7,14 @@ import SessionMachine
 import StatementGate
 import Synchronization
 
-/// The transactions with ids, of all loops: which are open here, and what became of the others.
+/// Tracks the transactions with IDs across all loops: those that are open on this node, and the outcomes of recent ones.
 package final class OutcomeRegistry: Sendable {
     private static let rememberedMax = 10_000
     private static let lostMax = 10_000
 
     private struct State {
         var open: [TransactionID: IdentifiedTransaction] = [:]
-        /// The connection broke while the transaction was open: it may be committing still, in the server's session of that number.
+        /// The database connection IDs of transactions whose connection broke while they were open. They may still be committing.
         var lost: [TransactionID: UInt] = [:]
         var remembered = OutcomeCache(entriesMax: OutcomeRegistry.rememberedMax)
         var time: ClusterUptimeClock?
@@ -25,15 +25,15 @@ package final class OutcomeRegistry: Sendable {
 
     init(_ applied: AppliedPosition) { self.applied = applied }
 
-    /// By which ids age; nil before this node was about to serve as master.
+    /// The clock by which IDs expire. Nil until this node first prepares to serve as master.
     var time: ClusterUptimeClock? {
         get { state.withLock(\.time) }
         set { state.withLock { $0.time = newValue } }
     }
 
-    // MARK: What is open
+    // MARK: Open transactions
 
-    /// The transaction on `connection` has this id from now on; false where another one has it that is open.
+    /// Assigns the ID to the transaction on `connection`. Returns false if another undecided transaction has it.
     func begin(_ id: TransactionID, on connection: MariaDBConnection) -> Bool {
         guard !waits(id) else { return false }
         let new = IdentifiedTransaction(id)
@@ -47,13 +47,14 @@ package final class OutcomeRegistry: Sendable {
         return isFree
     }
 
-    /// A statement is through. Where the server has rolled the transaction back by itself it does not say so: then it counts as open until the next one.
+    /// Called after each statement. The server does not report its own rollbacks, so such a transaction counts as open until the next
+    /// statement.
     func ran(_ what: Classification, on connection: MariaDBConnection, succeeded: Bool, gtid: GTID?) {
         guard connection.transaction != nil else { return }
         if !connection.inTransaction || succeeded && what.transaction?.commits == true { ended(on: connection, gtid) }
     }
 
-    /// The transaction is over; committed where there is a GTID.
+    /// Records the end of the connection's transaction. A GTID means that it committed.
     func ended(on connection: MariaDBConnection, _ gtid: GTID? = nil) {
         guard let transaction = connection.transaction else { return }
         connection.transaction = nil
@@ -68,23 +69,23 @@ package final class OutcomeRegistry: Sendable {
         }
     }
 
-    /// Called from time to time: a connection may go without a word.
+    /// Must be called periodically, because a connection may close without notice.
     func removeClosed() { state.withLock { $0.open = $0.open.filter { $1.isOpen } } }
     func removeLost() { state.withLock { $0.lost = [:] } }
 
-    /// The database has committed it, and too few nodes have it.
+    /// Whether the transaction is committed in the local database but has not reached a quorum.
     private func waits(_ id: TransactionID) -> Bool { gtid(of: id).map(isBeyondWatermark) ?? false }
 
     func isBeyondWatermark(_ gtid: GTID) -> Bool { applied.limit.map { $0 < Position(gtid) } ?? false }
 
-    /// Open, or waiting for other nodes.
+    /// Whether the transaction is open or waiting for a quorum.
     func isUndecided(_ id: TransactionID) -> Bool { state.withLock { $0.open[id]?.isOpen ?? false } || waits(id) }
 
-    /// Where it was open when its connection broke.
+    /// Returns the ID of the database connection that broke while the transaction was open, if any.
     func lostSession(of id: TransactionID) -> UInt? { state.withLock { $0.lost[id] } }
     func clearLost(_ id: TransactionID) { state.withLock { $0.lost[id] = nil } }
 
-    // MARK: What is remembered
+    // MARK: Cached outcomes
 
     func gtid(of id: TransactionID) -> GTID? { state.withLock { $0.remembered[id] } }
     func unstored(atMost most: Int) -> (entries: [OutcomeCache.Entry], end: Int) { state.withLock { $0.remembered.unstored(atMost: most) } }

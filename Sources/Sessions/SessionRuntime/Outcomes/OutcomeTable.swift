@@ -2,30 +2,31 @@ import BinlogFormat
 import ClusterModel
 import NodeCore
 
-/// `ddbnode.outcomes`: the ids of transactions that are committed. A row is written by the transaction itself, so it is there, on every node, exactly
-/// when that is.
+/// The SQL for `ddbnode.outcomes`, the table of committed transaction IDs. Each transaction inserts its own row, so a node has the row if
+/// and only if it has the transaction.
 package enum OutcomeTable {
-    /// `nowMs`: of the cluster's `ClusterUptimeClock`.
+    /// - Parameter nowMs: the time of the `ClusterUptimeClock`.
     static func insert(_ id: TransactionID, nowMs: UInt64) -> String {
         "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('\(id)', \(nowMs))"
     }
 
     static func find(_ id: TransactionID) -> String { "SELECT gtid FROM ddbnode.outcomes WHERE id='\(id)'" }
 
-    /// Nobody knows a transaction's GTID while it is open, so it is told afterwards.
+    /// A transaction's GTID is unknown until it commits, so it is added to the row afterwards.
     static func store(_ outcomes: [OutcomeCache.Entry]) -> String {
         let cases = outcomes.map { "WHEN '\($0.id)' THEN '\($0.gtid)'" }.joined(separator: " ")
         let ids = outcomes.map { "'\($0.id)'" }.joined(separator: ",")
         return "UPDATE ddbnode.outcomes SET gtid = CASE id \(cases) END WHERE id IN (\(ids)) AND gtid IS NULL"
     }
 
-    /// Where there is a GTID the node wrote, so that the time is its own. Without any such row there is no older one that another's time could end.
+    /// Finds the latest stored time. Rows with a GTID are preferred, because a node wrote them and their times can be trusted. If there are
+    /// none, a wrong time in another row has no such row to expire.
     static let latest = """
         SELECT COALESCE((SELECT at_ms FROM ddbnode.outcomes FORCE INDEX (at_ms) WHERE gtid IS NOT NULL ORDER BY at_ms DESC LIMIT 1), \
         (SELECT MAX(at_ms) FROM ddbnode.outcomes)) AS latest
         """
 
-    /// `end`: what is later was not written by a node.
+    /// Deletes expired rows, and rows later than `end`, which no node can have written.
     static func expire(before ms: UInt64, after end: UInt64, rowsMax: Int) -> String {
         "DELETE FROM ddbnode.outcomes WHERE at_ms < \(ms) OR at_ms > \(end) ORDER BY at_ms LIMIT \(rowsMax) RETURNING id"
     }
