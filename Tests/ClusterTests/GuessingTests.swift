@@ -24,7 +24,7 @@ extension WholeClusters {
                 #expect(Double(tried) < 20 + 11 * seconds, "\(tried) in \(seconds) s")
                 let told = try node.status(of: "u", "guessing")
                 #expect(told.contains("wrong passwords from 127.0.0.1"), "\(told)")
-                #expect(node.logText.contains("somebody guesses passwords"))
+                #expect(node.logText.contains("possible password guessing"))
                 for client in suspects { client.close() }
                 let atClose = try denied()
                 _ = try node.login("u")
@@ -47,7 +47,7 @@ extension WholeClusters {
                 let clients = try (0..<1000).map { _ in try cluster.master.connect() }
                 for client in clients { try client.send(".auth u p\n") }
                 for client in clients { #expect(try client.reply().error == nil) }
-                #expect(!cluster.master.logText.contains("somebody guesses passwords"), "nobody was throttled")
+                #expect(!cluster.master.logText.contains("possible password guessing"), "nobody was throttled")
             }
         }
     }

@@ -2,27 +2,27 @@ import Digests
 import MariaDBConnector
 import NodeCore
 
-/// What the database's list of accounts says of those of one name, whatever their hosts.
+/// The authentication data of all database accounts with one user name, whatever their hosts.
 struct AccountEntries {
-    /// Of their passwords: with one, and a client's answer to a salt, the node can log in as that client.
+    /// The stored password hashes. With the matching one and a client's challenge response, the node can log in as that client.
     let hashes: [[UInt8]]
-    /// One of them may log in by TLS alone.
+    /// Whether any of the accounts requires TLS.
     let wantsTLS: Bool
 
-    /// - Parameter definitions: of `mysql.global_priv`, JSON.
+    /// - Parameter definitions: the JSON values of `mysql.global_priv.Priv`.
     init(_ definitions: [String]) {
         hashes = definitions.flatMap(NativePassword.hashes)
-        // 0: nothing is wanted.
+        // An `ssl_type` of 0 means that TLS is not required.
         wantsTLS = definitions.contains { $0.contains(#""ssl_type":"#) && !$0.contains(#""ssl_type":0"#) }
     }
 }
 
-/// The same of those who logged in lately.
+/// Caches the `AccountEntries` of users who logged in recently.
 struct AccountCache {
     private static let usersMax = 1000
 
     private var known: [String: AccountEntries] = [:]
-    /// Accounts have changed since, where the age is another one.
+    /// The privilege generation of the cached entries. They are invalid in any other generation.
     private var age: UInt64 = 0
 
     func find(_ user: String, age: UInt64) -> AccountEntries? { age == self.age ? known[user] : nil }

@@ -259,7 +259,7 @@ package final class ClientIdentity {
 extension ReplyError {
     package static let authRequired = ReplyError(.authRequired, "log in first: .auth <user> <password>")
     package static let loginTimedOut = ReplyError(
-        .idleTimeout, "no login came for \(Authenticator.loginMs) ms; connect again, and send .auth <user> <password> first")
+        .idleTimeout, "no login was received within \(Authenticator.loginMs) ms; connect again, and send .auth <user> <password> first")
     package static let loginLost = ReplyError(
         .connectionLost, "the connection to this node's database is gone, and this account's login can't be repeated by the node; connect again")
 }

@@ -4,9 +4,9 @@ import Glibc
 import NodeCore
 package import SystemIO
 
-/// Descriptors that clients leave to the node itself: its links, its connections to the database, its files.
+/// The file descriptors that are reserved for the node's peer links, database connections and files.
 ///
-/// The system gives out the lowest number that is free. So while clients never keep one of the highest numbers, these stay for others.
+/// The kernel allocates the lowest free number. Clients never keep one of the highest numbers, so those remain available to the node.
 package enum DescriptorReserve {
     package static var size: Int { min(256, limit / 4) }
 
@@ -14,7 +14,7 @@ package enum DescriptorReserve {
 
     package static func has(_ descriptor: Int32) -> Bool { Int(descriptor) >= limit - size }
 
-    /// For a connection that a client's session makes: closed, and an error, where it would be one of the reserve.
+    /// Returns the descriptor of a connection that a session opened. Closes it and throws EMFILE if it is a reserved one.
     package static func leave(_ descriptor: Int32) throws(SystemError) -> Int32 {
         guard has(descriptor) else { return descriptor }
         close(descriptor)

@@ -3,10 +3,10 @@ import EventLoop
 package import MariaDBConnector
 package import MySQLProtocol
 
-/// Who a slave's client is, as its node tells the master's.
+/// The credentials of a slave's client, as the slave sends them to the master.
 package struct ForwardedLogin: Equatable, Sendable {
     package let account: DatabaseAccount
-    /// By the cluster's secret: so the master believes where the client is. Empty where there is none.
+    /// An HMAC under the cluster's secret, which lets the master trust the client's address. Empty if there is no secret.
     private let seal: [UInt8]
 
     package init(_ account: DatabaseAccount, by secret: [UInt8]?) {
@@ -18,7 +18,7 @@ package struct ForwardedLogin: Equatable, Sendable {
         Digests.hmacSHA256(key: secret, Array("ddbnode login ".utf8) + bytes(of: account))
     }
 
-    /// By one of these.
+    /// Whether the HMAC is valid under any of the secrets.
     func isSealed(by secrets: [[UInt8]]) -> Bool { secrets.contains { Digests.equal(seal, Self.seal(account, $0)) } }
 
     private static func bytes(of account: DatabaseAccount) -> [UInt8] {

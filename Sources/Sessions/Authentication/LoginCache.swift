@@ -1,14 +1,14 @@
 import MariaDBConnector
 
-/// Accounts that the database let in a moment ago: who comes again from the same place with the same password needs no login of its own there, as long as no
-/// account was changed: of a change that did not come through this node it hears within a second. Many applications connect for every page they show.
+/// Caches successful logins by account, client address and password, because many applications connect for every page view.
+/// Any account change invalidates the cache. A change that bypasses this node is noticed within a second.
 struct LoginCache {
     private struct Entry {
         let age: UInt64
         let untilMs: Int
     }
 
-    /// An account may also change by itself: its password grows old.
+    /// Entries expire because an account can also change without a statement, when its password expires.
     private static let keptMs = 10_000
     private static let entriesMax = 1000
 

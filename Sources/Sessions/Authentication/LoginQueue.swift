@@ -3,7 +3,7 @@ package import MariaDBConnector
 package import NodeCore
 import NodeLogging
 
-/// Where clients log in: the database decides, wrong passwords cost time.
+/// Queues clients' logins behind the rate limiter. The database checks the passwords.
 @LoopActor package final class LoginQueue: LoginService {
     private struct Login {
         let host: PeerHost
@@ -11,17 +11,17 @@ import NodeLogging
     }
 
     private static let tickMs = 50
-    /// Between two lines in the log about guessing.
+    /// The shortest interval between two log warnings about password guessing.
     private static let toldMs = 60_000
 
-    /// Besides the pool for statements, which clients can fill.
+    /// Logins have their own pool, because clients can exhaust the pool for statements.
     private static let connectionsMax = 16
 
     private let context: NodeContext
     private let rights: PrivilegeWatch
     private let pool: ConnectionPool
     private var limit = LoginRateLimiter()
-    /// Those that wait, by their sessions' numbers.
+    /// The waiting logins, by session number.
     private var logins: [UInt64: Login] = [:]
     private var timer: TimerID?
     private var lastToldMs = Int.min / 2
@@ -35,8 +35,8 @@ import NodeLogging
     package func use(_ target: DatabaseTarget?) { pool.use(target) }
     package func end() { pool.close() }
 
-    /// Has the database run a small statement by a login of its own, as that account (nil: the one that clients share): so it counts what the account may do
-    /// now. `done` hears what the server said against it.
+    /// Runs a short statement with a fresh login of the account, so that its current privileges apply. If `account` is nil, it uses a
+    /// pooled connection of the shared client account. `done` receives the server's error, if any.
     package func query(_ question: String, as account: DatabaseAccount?, done: @escaping Done) {
         if let account { return pool.prove(account, asking: question) { done($0) } }
         _ = pool.acquire(account: nil, database: nil, preferred: nil) { [pool] result in
@@ -51,7 +51,7 @@ import NodeLogging
         }
     }
 
-    /// Proves an account by a login of its own; `hasFailed`: this connection tried a wrong password before.
+    /// Checks the password with a fresh database login. `hasFailed` is true if this connection has tried a wrong password before.
     package func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping Done) {
         admit(session, from: host, hasFailed: hasFailed) { [self] in
             pool.prove(account) { [self] result in
@@ -70,7 +70,7 @@ import NodeLogging
         begin(limit.came(session, from: host, hasFailed: hasFailed, nowMs: EventLoop.nowMs()))
     }
 
-    /// The client is gone.
+    /// Cancels the wait of a client that has disconnected.
     package func leave(_ session: UInt64) {
         guard let login = logins.removeValue(forKey: session) else { return }
         limit.left(session, from: login.host)
@@ -86,7 +86,7 @@ import NodeLogging
     package func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void) {
         let wrong = limit.ended(from: host, isWrong: isWrong, nowMs: EventLoop.nowMs())
         if isWrong { tell(wrong, host) }
-        // Not from here: with a database that is down all that wait are answered at once.
+        // Deferred to avoid recursion: if the database is down, every waiting login fails immediately.
         if limit.isWaiting { goOn(afterMs: 0) }
         if isWrong { done() } else { rights.look { done() } }
     }
@@ -108,10 +108,10 @@ import NodeLogging
     private func tell(_ wrong: Int, _ host: PeerHost) {
         guard wrong >= LoginRateLimiter.failuresMin, EventLoop.nowMs() - lastToldMs >= Self.toldMs else { return }
         lastToldMs = EventLoop.nowMs()
-        context.log.warning("somebody guesses passwords; their logins are slowed down", ["from": "\(host)", "wrong": "\(wrong)"])
+        context.log.warning("possible password guessing; rate-limiting logins from this address", ["from": "\(host)", "wrong": "\(wrong)"])
     }
 
-    /// For `.status`.
+    /// A summary of the addresses that are guessing passwords, for `.status`.
     package var explanation: String {
         let all = limit.suspects(nowMs: EventLoop.nowMs())
         guard !all.isEmpty else { return "none" }

@@ -1,25 +1,25 @@
 import EventLoop
 import NodeCore
 
-/// Lets wrong passwords cost time, by the address that they come from, however many connections that has.
+/// Rate-limits wrong passwords by client address, however many connections the address has.
 ///
-/// Each login costs its address some time, which it gets back when its password is right; an address may be a little ahead of that, and then its logins
-/// wait. So who guesses is slowed down, and who has many clients is not. A connection's first login goes before those of connections that failed before.
+/// Each login is charged `costMs`, which is refunded if the password is right. Once an address owes `aheadMs`, its logins wait. This slows
+/// down guessing, but not a host with many valid clients. A connection's first login has priority over retries after a failure.
 struct LoginRateLimiter {
     static let costMs = 100
     static let aheadMs = 1000
-    /// An address that guessed no more for so long is as any other.
+    /// An address's wrong passwords are forgotten after this long without another.
     static let rememberedMs = 60_000
     static let hostsMax = 10_000
-    /// So many wrong passwords are more than people mistype.
+    /// This many wrong passwords count as guessing rather than mistyping.
     static let failuresMin = 10
 
     private struct AddressState {
-        /// By then all that it tried is paid for.
+        /// The time at which all of the address's attempts are paid off.
         var paidMs: Int
         var wrong = 0
         var lastWrongMs = Int.min / 2
-        /// Who waits: for a connection's first login, and after others.
+        /// The waiting logins: first attempts of a connection, and retries after a failure.
         var first: [UInt64] = []
         var again: [UInt64] = []
 
@@ -42,7 +42,7 @@ struct LoginRateLimiter {
 
     var isWaiting: Bool { !waitingHosts.isEmpty }
 
-    /// Somebody wants to log in; gives the logins that may go on now.
+    /// Queues a login. Returns the logins that may proceed now.
     mutating func came(_ login: UInt64, from host: PeerHost, hasFailed: Bool, nowMs: Int) -> [UInt64] {
         if visitors[host] == nil, visitors.count >= Self.hostsMax { makeRoom(nowMs) }
         var visitor = visitors[host] ?? AddressState(paidMs: nowMs)
@@ -50,7 +50,7 @@ struct LoginRateLimiter {
         return go(on: host, visitor, nowMs)
     }
 
-    /// Time has passed; gives the logins that may go on now.
+    /// Returns the waiting logins that may proceed by now.
     mutating func ticked(nowMs: Int) -> [UInt64] {
         var going: [UInt64] = []
         for host in waitingHosts { if let visitor = visitors[host] { going += go(on: host, visitor, nowMs) } }
@@ -65,7 +65,7 @@ struct LoginRateLimiter {
         return going
     }
 
-    /// A login that went on is over; gives how many wrong passwords came from there lately.
+    /// Records the result of an admitted login. Returns the number of recent wrong passwords from the address.
     mutating func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int {
         var visitor = visitors[host] ?? AddressState(paidMs: nowMs)
         if isWrong {
@@ -78,7 +78,7 @@ struct LoginRateLimiter {
         return visitor.wrong
     }
 
-    /// Who waited is gone.
+    /// Removes a waiting login whose client has disconnected.
     mutating func left(_ login: UInt64, from host: PeerHost) {
         visitors[host]?.first.removeAll { $0 == login }
         visitors[host]?.again.removeAll { $0 == login }
@@ -88,12 +88,12 @@ struct LoginRateLimiter {
     private mutating func makeRoom(_ nowMs: Int) {
         visitors = visitors.filter { !$0.value.isIdle(nowMs) }
         guard visitors.count >= Self.hostsMax else { return }
-        // Those whose last wrong password is the oldest.
+        // Evict the addresses whose last wrong password is oldest.
         let rest = visitors.filter { !$0.value.isWaiting }.sorted { $0.value.lastWrongMs < $1.value.lastWrongMs }
         for visitor in rest.prefix(Self.hostsMax / 10) { visitors[visitor.key] = nil }
     }
 
-    /// Who guesses, the most first.
+    /// Returns the addresses that are guessing passwords, sorted by most failures first.
     func suspects(nowMs: Int) -> [(host: PeerHost, wrong: Int)] {
         visitors.filter { $0.value.wrong >= Self.failuresMin && $0.value.lastWrongMs >= nowMs - Self.rememberedMs }
             .map { (host: $0.key, wrong: $0.value.wrong) }.sorted { $0.wrong > $1.wrong }

@@ -19,7 +19,7 @@ package enum Privilege {
         let (authenticator, settings) = (client.authenticator, client.authenticator.node.facts.settings)
         if case .operateCluster = self, settings.role == .witness, settings.cluster.secret != nil, !client.isOperator {
             let advice = "connect through its data directory, with the cluster's secret, or with a certificate of tls.operators"
-            return done(ReplyError(.adminRefused, "a witness knows no accounts: \(advice)"))
+            return done(ReplyError(.adminRefused, "a witness has no accounts: \(advice)"))
         }
         guard let account = client.account else { return done(nil) }
         // The server allows every SET on a connection whose password has expired, so that one proves nothing.
@@ -29,7 +29,7 @@ package enum Privilege {
             switch result {
             case .success(let error): done(refusal(of: account.user, error))
             case .failure(.refused(let error)) where !error.isAccountLimit:
-                let reason = "the database does not let \(account.user) in any more (\(error.text))"
+                let reason = "the database no longer accepts the login of \(account.user) (\(error.text))"
                 done(ReplyError(.auth, "\(reason); log in again: .auth <user> <password>"))
             case .failure(let error): done(error.reply)
             }
@@ -41,7 +41,7 @@ package enum Privilege {
         guard connection.isOpen else { return done(.loginLost) }
         // A temporary table of the session could answer the probe.
         if case .read = self {
-            let message = "this takes a second login, which the node can't make for \(user); use ddbnode console, or ddbnode verify"
+            let message = "this needs a second login, which the node can't perform for \(user); use ddbnode console, or ddbnode verify"
             return done(ReplyError(.adminRefused, message))
         }
         // A connection keeps the privileges that it logged in with.

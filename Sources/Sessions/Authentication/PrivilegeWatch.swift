@@ -2,33 +2,33 @@ package import EventLoop
 package import MariaDBConnector
 import NodeCore
 
-/// Notices when what accounts may do has changed since connections were opened that they share: MariaDB binds global privileges and roles to a
-/// connection when it is opened, those of a database when that is entered.
+/// Detects privilege changes that make pooled connections outdated. MariaDB binds global privileges and roles to a connection when it is
+/// opened, and database privileges when the database is selected.
 ///
-/// All of it is in a few tables, whatever changes them: a statement here, one that was replicated, root on the socket. Their checksums are looked at once
-/// a second, and behind each login, which is to have the rights of now.
+/// Every change ends up in the grant tables, whether it was made through this node, by replication, or by root on the socket. Their
+/// checksums are compared once a second, and after each login, which must get the current privileges.
 @LoopActor package final class PrivilegeWatch {
     private static let tables = ["global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv"]
     private static let checksums = "CHECKSUM TABLE " + tables.map { "mysql." + $0 }.joined(separator: ", ")
-    /// Tables that were changed by hand count from FLUSH PRIVILEGES on.
+    /// Direct changes to the grant tables take effect only at FLUSH PRIVILEGES.
     private static let flushes = "SHOW GLOBAL STATUS LIKE 'Com_flush'"
-    /// A GRANT that waits for other nodes locks these tables for as long.
+    /// The timeout of a check. A GRANT locks the grant tables for as long as it waits for a quorum.
     private static let patienceMs = 1000
 
     private let loop: EventLoop
     private let rights: PrivilegeGeneration
-    /// Nothing else waits behind these tables.
+    /// A dedicated connection, so that a lock on the grant tables delays no other query.
     package let connection: ControlConnection
     private var mark: [[String?]]?
     private var timer: TimerID?
     private var isUnderWay = false
     private var isLate = false
-    /// Who hears of the look under way, and of the one after it.
+    /// The callbacks that wait for the current check, and those that wait for the next one.
     private var asked: [@LoopActor () -> Void] = []
     private var waiting: [@LoopActor () -> Void] = []
-    /// A statement is counted when it begins, and may have come into force since.
+    /// Whether to invalidate again at the next tick. The server counts a statement when it begins, so it may take effect after the check.
     private var settles = false
-    /// How often something was found changed.
+    /// The number of changes detected so far.
     package private(set) var changes = 0
 
     package init(_ loop: EventLoop, _ rights: PrivilegeGeneration) {
@@ -37,20 +37,20 @@ import NodeCore
         connection = ControlConnection(loop)
     }
 
-    /// To be called once a second while the database is up.
+    /// Must be called once a second while the database is up.
     package func tick() {
         if settles { rights.changed() }
         settles = false
         if !isUnderWay { look {} }
     }
 
-    /// `done` hears when no connection is shared any more that has other rights than one opened now.
+    /// Calls `done` once no connection with outdated privileges can be reused.
     func look(_ done: @escaping @LoopActor () -> Void) {
         if isLate {
             rights.changed()
             return done()
         }
-        // What the look under way has seen may be older.
+        // A check that is already running may have missed a recent change, so wait for the next one.
         waiting.append(done)
         if !isUnderWay { begin() }
     }
@@ -80,7 +80,7 @@ import NodeCore
         if !waiting.isEmpty { begin() }
     }
 
-    /// Not known counts as changed.
+    /// A check that times out counts as a change.
     private func tookTooLong() {
         isLate = true
         rights.changed()

@@ -1,8 +1,8 @@
 import EventLoop
 import MariaDBConnector
 
-/// Logins in which the database asks the client itself. Each holds a connection of the pool until that client answers, which anybody can put off.
-/// So few run at a time, and a client that keeps others waiting is disconnected.
+/// Limits the logins in which the database challenges the client directly. Each holds a pooled connection until the client responds, which
+/// any client can delay. Only a few run at a time, and a client that keeps others waiting is disconnected.
 final class RelayedLogins {
     private struct Login {
         let relay: any LoginRelay
@@ -11,9 +11,9 @@ final class RelayedLogins {
         let evict: (_ hasBegun: Bool) -> Void
     }
 
-    /// They take one in so many of the pool's connections.
+    /// Relayed logins may use the pool's size divided by this number.
     static let poolShare = 4
-    /// Time for a client's answer while others wait.
+    /// The time that a client has to respond while other logins wait.
     private static let answerMs = 1000
     private static let waitMs = 10_000
     private static let waitingMax = 10_000
@@ -27,7 +27,7 @@ final class RelayedLogins {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// `begin` is called in its turn, and `leave` must follow it. `evict` must disconnect the client.
+    /// Queues a login, and calls `begin` when a slot is free. The caller must then call `leave`. `evict` must disconnect the client.
     func enter(_ relay: any LoginRelay, slotsMax: Int, begin: @escaping () -> Void, evict: @escaping (_ hasBegun: Bool) -> Void) {
         self.slotsMax = max(1, slotsMax)
         if waiting.count == Self.waitingMax { waiting.removeFirst().evict(false) }
@@ -37,12 +37,12 @@ final class RelayedLogins {
 
     func leave(_ relay: any LoginRelay) {
         running.removeAll { $0.relay === relay }
-        // Not from here: logins that fail at once would nest.
+        // Deferred, because logins that fail immediately would recurse.
         if !waiting.isEmpty { loop.after(milliseconds: 0) { self.proceed() } }
     }
 
     private func proceed() {
-        // The newest first: under a flood the oldest have given up already.
+        // The newest login goes first, because under overload the oldest clients have already given up.
         while running.count < slotsMax, let next = waiting.popLast() {
             running.append(next)
             next.begin()
