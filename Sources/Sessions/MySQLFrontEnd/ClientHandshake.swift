@@ -2,13 +2,13 @@ import EventLoop
 import MariaDBConnector
 import MySQLProtocol
 
-/// The part of a client's login in which the database asks and the client answers: packets go through as they are, each side's numbers of its own.
+/// Relays authentication packets between the database and the client. Payloads are unchanged, and each side has its own sequence numbers.
 final class ClientHandshake: LoginRelay {
     let attributes: [UInt8]
     private(set) var nativeAnswer: NativeAnswer?
     var isNodesUser = false
     private let send: ([UInt8], UInt8) -> Void
-    /// Of the client's last packet.
+    /// The sequence number of the client's last packet.
     private var sequence: UInt8
     private(set) var salt: [UInt8]?
     private var answer: (([UInt8]?) -> Void)? { didSet { askedMs = answer.map { _ in EventLoop.nowMs() } } }
@@ -19,14 +19,14 @@ final class ClientHandshake: LoginRelay {
         (self.attributes, self.nativeAnswer, self.sequence, self.send) = (attributes, nativeAnswer, sequence, send)
     }
 
-    /// Of what the node tells the client next.
+    /// The sequence number of the next packet to the client.
     var nextSequence: UInt8 { sequence &+ 1 }
     var isAsking: Bool { answer != nil }
 
     func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
         guard !isGone else { return answer(nil) }
         self.answer = answer
-        // Clients answer to the last salt they were given when they log in again.
+        // For COM_CHANGE_USER, clients use the last salt that they received.
         if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.plugin {
             salt = Array(asked.data.prefix(Greeting.saltBytes))
         }
@@ -40,7 +40,7 @@ final class ClientHandshake: LoginRelay {
         answer?(payload)
     }
 
-    /// The client is gone.
+    /// Aborts the exchange, because the client has disconnected.
     func leave() {
         isGone = true
         answer?(nil)

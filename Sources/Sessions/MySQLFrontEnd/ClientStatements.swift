@@ -1,17 +1,17 @@
 import MariaDBConnector
 import MySQLProtocol
 
-/// A statement that a client has prepared. The text is kept, so that it can be prepared again on whatever connection runs it.
+/// A client's prepared statement. Its text is stored, so that it can be prepared again on whichever connection executes it.
 final class ClientStatement {
     let id: UInt32
     let sql: [UInt8]
-    /// As the database described it; nil until then.
+    /// The database's description of the statement. Nil until it arrives.
     var prepared: PreparedStatement?
-    /// What the client knows of the columns of its results.
+    /// The result columns that the client was last sent.
     var described: [ColumnDefinition] = []
-    /// The parameters' types, as the client told them last.
+    /// The parameter types that the client last sent.
     private var types: [UInt8] = []
-    /// An execution that came before it was known how many parameters there are, of which the types are still to be read.
+    /// The payload of an execution that arrived before the parameter count was known. Its types have not been parsed yet.
     private var unread: [UInt8]?
     private(set) var long: [StatementValues.Long] = []
     private(set) var longBytes = 0
@@ -22,14 +22,14 @@ final class ClientStatement {
 
     private static let headBytes = 5
 
-    /// The client has rows to fetch, or had.
+    /// Whether the last execution requested a cursor.
     private(set) var hasCursor = false
 
-    /// What an execution sends to the database: always with its parameters' types, since the connection may be another one than last time.
+    /// Returns the values of an execution. They always include the parameter types, because the connection may differ from the last one.
     func values(_ payload: [UInt8]) -> StatementValues {
         defer { dropLong() }
         var payload = payload
-        // Of the kinds of cursors there is one that servers know.
+        // Servers support only the read-only cursor type.
         hasCursor = (payload.first ?? 0) & 1 != 0
         if (payload.first ?? 0) > 1 { payload[0] &= 1 }
         let cursor = hasCursor ? id : nil
@@ -47,7 +47,8 @@ final class ClientStatement {
         return StatementValues(.bulk, payload: payload, database: prepared?.database)
     }
 
-    /// Behind the head stand a bit for each parameter that is NULL, a byte that says whether types follow, these, and the values.
+    /// Inserts the saved types if the payload has none. After the header come the NULL bitmap, a "types follow" flag, the types and the
+    /// values.
     private func withTypes(_ payload: [UInt8], _ count: Int) -> [UInt8] {
         let flag = Self.headBytes + (count + 7) / 8
         guard count > 0, flag < payload.count else { return payload }
@@ -62,7 +63,7 @@ final class ClientStatement {
         return whole
     }
 
-    /// A part of a value that comes ahead of the others.
+    /// Appends a COM_STMT_SEND_LONG_DATA chunk to a parameter's value.
     func add(_ bytes: [UInt8], to parameter: UInt16) {
         longBytes += bytes.count
         if let index = long.firstIndex(where: { $0.parameter == parameter }) {
@@ -75,13 +76,13 @@ final class ClientStatement {
     func dropLong() { (long, longBytes) = ([], 0) }
 }
 
-/// What one client has prepared, by the numbers that it was given.
+/// One client's prepared statements, by statement ID.
 struct ClientStatements {
-    /// As MariaDB's `max_prepared_stmt_count`, but for each client.
+    /// Like MariaDB's `max_prepared_stmt_count`, but per client.
     static let countMax = 16_382
-    /// Of their texts together.
+    /// The limit on the total size of the statements' texts.
     private static let bytesMax = 64 << 20
-    /// By this number the client means the one that it prepared last.
+    /// The special ID that means the most recently prepared statement.
     private static let last: UInt32 = .max
 
     private var statements: [UInt32: ClientStatement] = [:]

@@ -2,7 +2,8 @@ import Digests
 import EventLoop
 import MySQLProtocol
 
-/// The protocol's compression, below its packets: pieces of the stream, each with its length, and its length before it was compressed; 0 there: it was not.
+/// The protocol's compression layer, below its packets. Each frame has its length and its uncompressed length, which is 0 if it is not
+/// compressed.
 ///
 /// Source: https://mariadb.com/kb/en/0-packet/#compressed-packet
 final class CompressedStream: TurnEndWork {
@@ -18,7 +19,7 @@ final class CompressedStream: TurnEndWork {
 
     // MARK: From the client
 
-    /// Calls `body` with what it sent, as much as is whole; false where that is no compressed stream, or inflates to more than `bytesMax`.
+    /// Calls `body` with the content of each complete frame. Returns false if the stream is corrupt or inflates to more than `bytesMax`.
     func take(_ bytes: UnsafeRawBufferPointer, bytesMax: Int, _ body: (UnsafeRawBufferPointer) -> Void) -> Bool {
         input.append(contentsOf: bytes)
         var (start, room) = (0, bytesMax)
@@ -26,7 +27,7 @@ final class CompressedStream: TurnEndWork {
             let count = length(at: start), whole = length(at: start + 4)
             let end = start + Self.headBytes + count
             guard input.count >= end else { break }
-            // A request's first piece begins its reply's numbers.
+            // The reply's frames continue the sequence numbers of the request's.
             sequence = input[start + 3] &+ 1
             let piece = Array(input[start + Self.headBytes..<end])
             start = end
@@ -42,14 +43,14 @@ final class CompressedStream: TurnEndWork {
         return true
     }
 
-    /// Of a piece that is not whole yet.
+    /// The buffered size of an incomplete frame.
     var heldBytes: Int { input.count }
 
     private func length(at offset: Int) -> Int { Int(input[offset]) | Int(input[offset + 1]) << 8 | Int(input[offset + 2]) << 16 }
 
     // MARK: To the client
 
-    /// Gathers until the turn's end: many small packets make one piece.
+    /// Buffers output until the end of the turn, so that many small packets share one frame.
     func write(_ fill: (inout [UInt8]) -> Void) {
         fill(&output)
         if output.count >= 1 << 18 { flush() }

@@ -2,11 +2,11 @@ import ClusterModel
 import SessionRuntime
 import TextProtocol
 
-/// A command of the text protocol, sent as if it were SQL: so any client is an operator's console, too.
+/// Recognizes a text protocol command that is sent as a query, so that any MariaDB client can serve as an admin console.
 enum DotCommand {
     private static let bytesMax = 4096
 
-    /// Nil: it is SQL.
+    /// Returns nil if the text is SQL.
     static func request(_ text: [UInt8]) -> ClientRequest? {
         guard text.first == UInt8(ascii: "."), text.count < bytesMax else { return nil }
         var line = text
@@ -20,7 +20,7 @@ enum DotCommand {
         }
     }
 
-    private static let refused = ClientRequest.malformed(ReplyError(.badRequest, "this command belongs to the text protocol alone"))
+    private static let refused = ClientRequest.malformed(ReplyError(.badRequest, "this command is available only in the text protocol"))
 
     private static func isForLines(_ command: Command) -> Bool {
         switch command {

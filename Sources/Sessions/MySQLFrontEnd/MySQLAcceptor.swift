@@ -9,7 +9,7 @@ import SessionMachine
 package import SessionRuntime
 import SystemIO
 
-/// How clients that speak MariaDB's own protocol come in.
+/// Accepts connections of the MariaDB client protocol.
 package struct MySQLAcceptor {
     private let service: ClientService
 
@@ -36,7 +36,7 @@ package struct MySQLAcceptor {
         }
     }
 
-    /// Tells a client why it is not greeted.
+    /// Sends an error instead of the greeting, and closes the connection.
     private func turnAway(_ channel: Channel, _ error: ReplyError) {
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return }
         channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0))

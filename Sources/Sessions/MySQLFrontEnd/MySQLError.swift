@@ -1,10 +1,10 @@
 import ClusterModel
 import MySQLProtocol
 
-/// An error as drivers are told it: by a number of MariaDB's that has them, and the pools and frameworks above them, do the right thing.
+/// An error as drivers receive it. A node's error gets the MariaDB number to which drivers, pools and frameworks react correctly.
 struct MySQLError {
     let packet: ERRPacket
-    /// The client is to connect again, perhaps to another node.
+    /// Whether the connection is closed after the error, so that the client reconnects, possibly to another node.
     let endsConnection: Bool
 
     init(_ error: ReplyError) {
@@ -22,13 +22,13 @@ struct MySQLError {
 
     private static let rolledBack = "the connection to the master or its database was lost: the transaction is rolled back, begin it again"
 
-    /// MariaDB's own errors, by what they have a client do.
+    /// The MariaDB errors that a node's errors map to, chosen by how clients react to them.
     enum Kind: CaseIterable {
-        /// ER_LOCK_DEADLOCK: the transaction is rolled back, and can be begun again.
+        /// ER_LOCK_DEADLOCK: the transaction was rolled back, and can be retried.
         case deadlock
-        /// ER_LOCK_WAIT_TIMEOUT: the statement was not run, and can be repeated.
+        /// ER_LOCK_WAIT_TIMEOUT: the statement did not run, and can be retried.
         case lockWaitTimeout
-        /// ER_CONNECTION_KILLED: pools take the connection for dead.
+        /// ER_CONNECTION_KILLED: pools discard the connection.
         case connectionKilled
         /// ER_SPECIFIC_ACCESS_DENIED_ERROR
         case accessDenied
@@ -87,7 +87,7 @@ struct MySQLError {
             switch word {
             case .idGone: self = .deadlock
             case .masterUnreachable, .notReady, .poolExhausted, .staleRead, .waitTimeout, .idOpen: self = .lockWaitTimeout
-            // Whether the statement took effect is not known, or this node can't serve: a new connection begins anew, and may find another node.
+            // The statement's outcome is unknown, or this node cannot serve. A new connection has no state, and may reach another node.
             case .connectionLost, .noQuorum, .databaseDown, .removed, .shuttingDown, .idleTimeout: self = .connectionKilled
             case .dropRefused, .databaseRefused, .adminRefused, .nodeOwned, .filesRefused: self = .accessDenied
             case .notRepeatable, .dynamicRefused: self = .notSupported

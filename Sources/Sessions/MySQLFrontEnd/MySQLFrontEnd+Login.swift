@@ -10,9 +10,9 @@ import SessionRuntime
 import TLS
 import TextProtocol
 
-/// How a client says who it is: with its answer to the greeting, by TLS where it wants that, and again later.
+/// Authentication: the handshake response, the optional switch to TLS, and COM_CHANGE_USER.
 extension MySQLFrontEnd {
-    /// Who has not said who it is need not say much.
+    /// The size limit for packets before authentication. A client that has more than four times this buffered is disconnected.
     private static let loginBytesMax = 64 << 10
 
     func readLogin() {
@@ -31,7 +31,7 @@ extension MySQLFrontEnd {
                 ReplyError(
                     number: 1043, state: "08S01",
                     message: Array(
-                        "Bad handshake: this port speaks MariaDB's own protocol; lines of text go to \(service.environment.node.address)".utf8)),
+                        "Bad handshake: this port speaks MariaDB's own protocol; the text protocol is at \(service.environment.node.address)".utf8)),
                 sequence: 2)
         }
     }
@@ -54,7 +54,7 @@ extension MySQLFrontEnd {
 
     private static let plain = ReplyError(
         number: 1045, state: "28000",
-        message: Array(#"Access denied: this node takes clients by TLS alone (tls.clients is "require"); connect with it"#.utf8))
+        message: Array(#"Access denied: this node takes clients by TLS alone (tls.clients is "require"); connect with TLS"#.utf8))
 
     private func logIn(_ response: HandshakeResponse, _ sequence: UInt8) {
         guard service.environment.common.encryption.lets(channel) else { return refuse(Self.plain, sequence: sequence &+ 1) }
@@ -74,7 +74,7 @@ extension MySQLFrontEnd {
 
     private static let noPassword = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
 
-    /// Has the database decide; what it asks, the client answers. `done` hears why it may not log in, and the number of the next packet.
+    /// Logs in to the database, and relays its challenges to the client. `done` receives the error, if any, and the next sequence number.
     private func prove(
         _ user: [UInt8], _ attributes: [UInt8], _ answer: NativeAnswer?, _ options: LoginOptions, sequence: UInt8,
         done: @escaping (ReplyError?, UInt8) -> Void
@@ -102,7 +102,7 @@ extension MySQLFrontEnd {
         return options
     }
 
-    /// Brings the session to where the client wants it; what comes of that answers the login.
+    /// Queues the requests that apply the client's options and initial database. Their result is the reply to the login.
     func begin(_ capabilities: Capabilities, collation: UInt8, database: [UInt8]?, sequence: UInt8) {
         session.allowMultipleStatements(capabilities.contains(.multiStatements))
         replies.tracking = SessionTracking()
@@ -113,7 +113,7 @@ extension MySQLFrontEnd {
         if let database { ahead.append((.sql(SQLText.use(database)), ready)) }
     }
 
-    /// For clients that can't judge the node's certificate: only who knows the password, or its hash, can have made this.
+    /// Lets a client verify the node's certificate without a CA. Computing this proof requires the password or its hash.
     ///
     /// Source: https://github.com/mariadb-corporation/mariadb-connector-c, `run_plugin_auth`
     private func certificateProof() -> [UInt8] {
@@ -121,9 +121,9 @@ extension MySQLFrontEnd {
         return [1] + Array(Digests.hex(Digests.sha256(hash + salt + fingerprint)).uppercased().utf8)
     }
 
-    // MARK: Again
+    // MARK: COM_CHANGE_USER
 
-    /// As a server does it, so that nobody guesses passwords on one connection.
+    /// As in MariaDB, this limit prevents password guessing on one connection.
     private static let failedChangesMax = 3
 
     func changeUser(_ change: ClientCommand.ChangeUser) {
@@ -139,7 +139,7 @@ extension MySQLFrontEnd {
         ask(.logInAgain, .nothing)
     }
 
-    /// What was asked before is answered; what comes behind it waits for the new account.
+    /// Performs the next change of user. All earlier requests have been answered, and later ones wait for the new account.
     func logInAgain() {
         guard !changes.isEmpty else { return session.answer([]) }
         let (change, capabilities) = (changes.removeFirst(), replies.capabilities)

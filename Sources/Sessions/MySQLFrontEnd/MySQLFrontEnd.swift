@@ -11,15 +11,15 @@ import SystemIO
 import TLS
 import TextProtocol
 
-/// One client that speaks MariaDB's own protocol: packets become requests.
+/// One client connection of the MariaDB protocol. It decodes packets into requests.
 final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     enum State {
-        /// The client's answer to the greeting is awaited.
+        /// Waiting for the client's handshake response.
         case greeted
-        /// The database asks it, or decides.
+        /// The database is authenticating the client.
         case loggingIn(ClientHandshake)
         case serving
-        /// It reads the binlog, and nothing that it says counts any more.
+        /// The client is streaming the binlog, and its further input is ignored.
         case feeding(ReplicaFeed)
         case over
     }
@@ -27,12 +27,12 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     let service: ClientService
     let channel: Channel
     let replies: MySQLReplies
-    /// Those that the client was given: the greeting's, and the database's since.
+    /// The salts that the client has received: the greeting's, then any from the database.
     var salts: [[UInt8]]
     var packets: PacketReader
     var state = State.greeted
     var statements = ClientStatements()
-    /// Of values that came ahead of their statements' executions.
+    /// The total size of the COM_STMT_SEND_LONG_DATA values that await an execution.
     private var longBytes = 0
     var changes: [ClientCommand.ChangeUser] = []
     var failedChanges = 0
@@ -61,7 +61,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             collation: service.environment.greeting.collation, status: service.environment.greeting.status)
         replies.send(greeting.payload, sequence: 0)
         service.environment.loop.after(milliseconds: Authenticator.loginMs) { [weak self] in
-            // However much it has said by then.
+            // Partial input does not extend the deadline.
             if let self, case .greeted = self.state { self.channel.close() }
         }
     }
@@ -70,13 +70,13 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     func received(_ bytes: UnsafeRawBufferPointer) {
         if case .over = state { return }
-        // It says that it has something, or good-bye: then its connection ends, too.
+        // A replica sends only acknowledgements or COM_QUIT, after which it closes the connection anyway.
         if case .feeding = state { return }
         let isInStep = replies.isInStep
         packets.payloadBytesMax = service.environment.packetBytesMax
         if let compression = replies.compression {
             guard compression.take(bytes, bytesMax: service.environment.requestRoomBytes, { packets.append($0) }) else {
-                service.environment.log.warning("a client was disconnected whose compressed requests are damaged, or beyond limits.allRequestBytes")
+                service.environment.log.warning("disconnected a client whose compressed requests are corrupt or exceed limits.allRequestBytes")
                 return channel.close()
             }
         } else {
@@ -103,7 +103,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         session.ended()
     }
 
-    /// What a statement of the client's reads.
+    /// Passes on the packets of a LOAD DATA LOCAL file.
     private func readFile() {
         do throws(PacketError) {
             while replies.awaitsFile, let (part, sequence) = try packets.next({ ([UInt8]($0), $1) }) {
@@ -199,7 +199,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         ask("FLUSH \(last)")
     }
 
-    /// The session is as new, in the same database.
+    /// Resets the session's state, but keeps its current database.
     private func reset(then shape: ReplyEncoding, database: [UInt8]?) {
         replies.tracking = SessionTracking()
         closeStatements()
@@ -209,7 +209,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     // MARK: Replicas
 
-    /// What a replica says of itself is for the database that is to send it the binlog.
+    /// Answers a replica's setup queries. The variables that it sets are saved for the connection that will stream the binlog.
     private func answerReplica(_ sql: [UInt8]) -> Bool {
         guard replies.isInStep, ahead.isEmpty, let answer = replicaVariables.answer(to: sql) else { return false }
         replies.expect(.result)
@@ -264,7 +264,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     func lastRequest() -> ClientRequest? { nil }
     var unreadBytes: Int { packets.heldBytes + longBytes + (replies.compression?.heldBytes ?? 0) }
-    /// The client is told, and goes: it could not know which of its requests was skipped.
+    /// The client gets an error and is disconnected, because it could not know which of its requests was skipped.
     func dropUnfinished() -> Bool {
         guard case .serving = state else { return false }
         state = .over
@@ -275,7 +275,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         replies.expect(last)
         return true
     }
-    func perform(_ command: Command) { session.answer(ReplyError(.badRequest, "this can't be asked for over this protocol")) }
+    func perform(_ command: Command) { session.answer(ReplyError(.badRequest, "this command is not available over this protocol")) }
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
     var host: PeerHost { PeerHost(of: channel.descriptor) }

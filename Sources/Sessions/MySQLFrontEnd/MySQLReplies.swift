@@ -5,39 +5,41 @@ import MariaDBConnector
 import MySQLProtocol
 import SessionRuntime
 
-/// Writes replies as MariaDB's packets. What the database gave goes through as it is; around it stands what this client can read.
+/// Encodes replies as MariaDB packets. The database's rows pass through unchanged, and the packets around them follow the client's
+/// capabilities.
 final class MySQLReplies: ReplySink {
     private let channel: Channel
     var capabilities: Capabilities = []
     var tracking = SessionTracking()
-    /// Those of the requests that are not answered, in their order.
+    /// The reply encodings of the unanswered requests, in order.
     private var shapes: Deque<ReplyEncoding> = []
-    /// Of the next packet.
+    /// The sequence number of the next packet.
     private var sequence: UInt8 = 0
     private var hasBegun = false
-    /// The client has the columns of a result set, and not its end.
+    /// Whether the client has received a result set's columns but not its end.
     private var isInRows = false
     private var owesEOF = false
-    /// Nothing is due before the rest of these rows.
+    /// Whether further rows can be sent directly, because no other packet must precede them.
     private var passesRows = false
-    /// A procedure's OUT parameters are a result set of one row, and the packet before that says so: known only when its end has come.
+    /// The first row is held back, because the EOF packet before it must flag a procedure's OUT parameters, which only the result's end
+    /// reveals.
     private var firstRow: [UInt8]?
-    /// A part of a row.
+    /// Whether the client has received only part of a row.
     private var isWithinRow = false
-    /// The first value, where that is the whole reply.
+    /// The first value of the result, for a reply that consists only of that value.
     private var text: [UInt8] = []
-    /// As the database told it last: whether a transaction is open, and more.
+    /// The latest status flags, such as whether a transaction is open.
     private var status: ServerStatus = .autocommit
-    /// Gives the session's flags for a reply, from those that a database sent with it, if any.
+    /// Returns the session's status flags for a reply, given those that a database sent with it, if any.
     var sessionStatus: (ServerStatus?) -> ServerStatus = { $0 ?? .autocommit }
-    /// Of the session's changes, until the next packet that can tell them.
+    /// The session state changes that wait for the next packet that can carry them.
     private var untold: [UInt8] = []
-    /// What the last request was refused with, where that was by the node.
+    /// The error of the last request, if the node raised it rather than the database.
     private var refusal: ERRPacket?
 
     init(_ channel: Channel) { self.channel = channel }
 
-    /// From the login's end on, for clients that ask for it.
+    /// Set after the login, if the client requested compression.
     private(set) var compression: CompressedStream?
 
     private func write(_ fill: (inout [UInt8]) -> Void) { if let compression { compression.write(fill) } else { channel.write(fill) } }
@@ -51,13 +53,13 @@ final class MySQLReplies: ReplySink {
     var isOver: Bool { !channel.acceptsWrites }
     var writtenBytes: UInt64 { channel.writtenTotal }
 
-    /// The next request's reply is written like that.
+    /// Queues the encoding for the next request's reply.
     func expect(_ shape: ReplyEncoding) { shapes.append(shape) }
     var isInStep: Bool { shapes.isEmpty }
 
     // MARK: Packets
 
-    /// Nil: nobody has asked for anything.
+    /// Begins the current reply if necessary, and returns its encoding. Returns nil if no request is pending.
     private func begin() -> ReplyEncoding? {
         guard let shape = shapes.first else { return nil }
         if !hasBegun { (hasBegun, sequence) = (true, shape.sequence) }
@@ -75,7 +77,7 @@ final class MySQLReplies: ReplySink {
 
     private func send(_ payload: UnsafeRawBufferPointer) { write { PacketWriter.frame(payload, sequence: &sequence, into: &$0) } }
 
-    /// Of an own login: what comes before there is any request.
+    /// Sends a packet of the login phase, which belongs to no request.
     func send(_ payload: [UInt8], sequence: UInt8) {
         self.sequence = sequence
         send(payload)
@@ -83,7 +85,8 @@ final class MySQLReplies: ReplySink {
 
     private var isExtended: Bool { capabilities.contains(.extendedMetadata) }
 
-    /// For clients that want a packet between columns and rows. It waits for what follows: where that is a cursor, there is one end, and no rows.
+    /// Sends the EOF packet between columns and rows, if the client needs one. It is deferred, because a cursor's reply has only one EOF
+    /// and no rows.
     private func endColumns(warnings: UInt64 = 0) {
         guard owesEOF else { return }
         owesEOF = false
@@ -111,7 +114,7 @@ final class MySQLReplies: ReplySink {
         payload.append(first)
         payload.append(lengthEncoded: end.affected)
         payload.append(lengthEncoded: end.insertID)
-        // A proof of the node's certificate is read to the packet's end.
+        // The client reads a certificate proof up to the end of the packet, so nothing may follow it.
         let isProof = end.info.first == 1
         let told = capabilities.contains(.sessionTracking) && !isProof ? untold + end.session : []
         let session = told.isEmpty ? [] : tracking.wanted(of: told)
@@ -201,7 +204,7 @@ final class MySQLReplies: ReplySink {
         }
     }
 
-    /// The client's next packets are a file.
+    /// Whether the client's next packets are a LOAD DATA LOCAL file.
     private(set) var awaitsFile = false
 
     func wantsFile(_ name: [UInt8]) {
@@ -215,7 +218,7 @@ final class MySQLReplies: ReplySink {
         send(report)
     }
 
-    /// A part of it came, with that number.
+    /// Records that a part of the file arrived with this sequence number.
     func fileCame(isLast: Bool, sequence: UInt8) {
         awaitsFile = !isLast
         self.sequence = sequence &+ 1
@@ -242,7 +245,7 @@ final class MySQLReplies: ReplySink {
             } else if capabilities.contains(.deprecateEOF) {
                 sendOK(end, first: 0xfe)
             } else {
-                // This end has no room for it.
+                // An EOF packet cannot carry session state changes.
                 if untold.count < Self.heldBytesMax { untold += end.session }
                 sendEOF(warnings: end.warnings)
             }
@@ -267,12 +270,12 @@ final class MySQLReplies: ReplySink {
     }
 
     func failed(_ error: ReplyError) {
-        // Whatever came now would be read as a part of the row.
+        // The client would read an error packet as part of the unfinished row.
         if isWithinRow { return closeWhenSent() }
         let shape = begin()
-        // Another request answers for it.
+        // A later request sends the reply.
         if case .nothing? = shape?.kind { return end() }
-        // A cursor that can't be opened has no end of its columns.
+        // A cursor that fails to open has no EOF packet after its columns.
         if shape?.hasCursor ?? false, firstRow == nil { owesEOF = false }
         endColumns()
         let told = MySQLError(error)
@@ -282,7 +285,7 @@ final class MySQLReplies: ReplySink {
         if told.endsConnection || shape?.endsWithFailure ?? false { closeWhenSent() }
     }
 
-    /// Answers who asks for the warnings of what the node itself refused, of which the database knows nothing.
+    /// Answers SHOW WARNINGS or SHOW ERRORS after one of the node's own errors, which the database does not know. Returns false otherwise.
     func answersWarningsQuery(to sql: [UInt8]) -> Bool {
         guard let refusal, isInStep, !sql.dropLast().contains(UInt8(ascii: ";")),
             ["SHOW WARNINGS", "SHOW ERRORS"].contains(SQLText.firstWords(2, of: sql))
@@ -293,7 +296,7 @@ final class MySQLReplies: ReplySink {
         return true
     }
 
-    /// A command's answer is a row of its fields.
+    /// Sends a command's reply as one row, with a column for each field.
     func done(_ fields: [ReplyField]) {
         guard let shape = begin() else { return }
         guard case .result = shape.kind, !fields.isEmpty else { return ended(ResultEnd()) }

@@ -4,7 +4,7 @@ import MariaDBConnector
 import MySQLProtocol
 import SessionRuntime
 
-/// The binlog for a stock replica, or for whoever reads changes like one. It never gets what a change of master could take back.
+/// Streams the binlog to a MariaDB replica or change data capture client. It never sends a transaction that a failover could roll back.
 final class ReplicaFeed: BinlogRelayOwner {
     private let channel: Channel
     private let session: ClientSession

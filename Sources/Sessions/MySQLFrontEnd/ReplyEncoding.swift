@@ -3,35 +3,35 @@ import MySQLProtocol
 /// How the reply to one request is written.
 struct ReplyEncoding {
     enum Kind {
-        /// As the database gives it; a command's fields become a row.
+        /// The database's result as it is. A command's fields become a row.
         case result
-        /// The request is a part of another's, which answers: only its failure is told.
+        /// No reply, because the request is an internal step of another, which sends the reply.
         case nothing
-        /// Whatever comes of it, it is done.
+        /// A plain OK packet, whatever the result contains.
         case done
-        /// Likewise, as the end of a result set.
+        /// An EOF packet, whatever the result contains.
         case end
         case preparation(ClientStatement)
-        /// The columns alone.
+        /// Only column definitions, for COM_FIELD_LIST.
         case fields
-        /// Rows alone.
+        /// Only rows, for COM_STMT_FETCH.
         case fetched
-        /// The first value, bare.
+        /// The first value as a bare string, for COM_STATISTICS.
         case text
     }
 
     let kind: Kind
-    /// Of the reply's first packet.
+    /// The sequence number of the reply's first packet.
     var sequence: UInt8 = 1
-    /// What is executed: its client knows what the columns were.
+    /// The prepared statement that is executed, whose columns the client may have cached.
     var statement: ClientStatement?
-    /// Its client fetches the rows by and by. The server says the same of a cursor that a routine has open.
+    /// Whether the client requested a cursor. The server's status flag is not enough, because a routine's open cursor sets it too.
     var hasCursor = false
-    /// Behind each of its result sets comes more.
+    /// Whether the statement is a CALL, in which every result set is followed by another result.
     var isCall = false
-    /// Who can't log in is not served.
+    /// Whether an error closes the connection, as it does after a failed login.
     var endsWithFailure = false
-    /// Told with `done`.
+    /// The info field of the OK packet for `done`.
     var info: [UInt8] = []
 
     func beginning(at sequence: UInt8) -> ReplyEncoding {

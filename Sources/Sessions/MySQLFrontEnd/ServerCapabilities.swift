@@ -1,6 +1,6 @@
 import MySQLProtocol
 
-/// What a node offers to drivers.
+/// The protocol features that a node offers to drivers.
 enum ServerCapabilities {
     static let capabilities: Capabilities = [
         .foundRows, .longFlag, .localFiles, .compression, .connectWithDatabase, .noSchema, .odbc, .ignoreSpace, .protocol41, .interactive,
@@ -10,13 +10,13 @@ enum ServerCapabilities {
         .sessionTracking, .progress, .bulkOperations, .extendedMetadata, .cachedMetadata,
     ]
 
-    /// What COM_REFRESH asks for, as FLUSH names it; nothing: what it does not know.
+    /// Returns the FLUSH options for the bits of COM_REFRESH, or none if any bit is unknown.
     static func refreshed(_ bits: UInt8) -> [String] {
         let known = ["PRIVILEGES", "LOGS", "TABLES", "HOSTS", "STATUS"]
         return bits >> known.count == 0 ? known.indices.filter { bits & 1 << $0 != 0 }.map { known[$0] } : []
     }
 
-    /// As COM_STATISTICS has it, in one value.
+    /// A query that builds the reply to COM_STATISTICS as one value.
     static let statistics = """
         SELECT CONCAT('Uptime: ', MAX(IF(VARIABLE_NAME='UPTIME',VARIABLE_VALUE,0)), '  Threads: ', \
         MAX(IF(VARIABLE_NAME='THREADS_CONNECTED',VARIABLE_VALUE,0)), '  Questions: ', MAX(IF(VARIABLE_NAME='QUESTIONS',VARIABLE_VALUE,0)), \

@@ -1,7 +1,7 @@
 import MySQLProtocol
 import StatementGate
 
-/// What a client is told of the changes of its session: as at a server, what it asked for.
+/// Filters session state changes by the client's `session_track_*` settings, as a server would.
 struct SessionTracking {
     private static let usual: Set<String> = ["autocommit", "character_set_client", "character_set_connection", "character_set_results", "time_zone"]
 
@@ -9,7 +9,7 @@ struct SessionTracking {
     private var schema = true
     private var stateChange = false
 
-    /// The statement as the node runs it: what its client wants to hear is noted here.
+    /// Records the tracking settings that the statement sets, and returns the SQL that the node runs in its place.
     mutating func taken(from sql: [UInt8], _ mode: LexicalMode) -> [UInt8] {
         guard let settings = TrackingSettings(sql, mode: mode) else { return sql }
         variables = settings.variables ?? variables
@@ -18,7 +18,7 @@ struct SessionTracking {
         return settings.sql
     }
 
-    /// Of what the server told, as it stands in its packet.
+    /// Returns those of the server's session state changes that the client tracks. Both are in the format of the OK packet.
     func wanted(of told: [UInt8]) -> [UInt8] {
         var wanted: [UInt8] = []
         told.withUnsafeBytes { bytes in
