@@ -7,7 +7,7 @@ extension ColumnDefinition {
     private static let enumFlag: UInt16 = 256
     private static let setFlag: UInt16 = 2048
 
-    /// The type as replies tell it.
+    /// The column's type in the text protocol.
     ///
     /// Source of the numbers: https://mariadb.com/kb/en/result-set-packets/#field-types
     var replyType: ColumnType {

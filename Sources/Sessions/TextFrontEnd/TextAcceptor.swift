@@ -9,16 +9,16 @@ import SystemIO
 import TLS
 import TextProtocol
 
-/// Takes connections whose first line says that another node is there.
+/// Receives the connections whose first line identifies them as another node's.
 @LoopActor package protocol PeerConnectionHandler: AnyObject, Sendable {
-    /// Whoever hears this owns the connection; `rest`: what came behind that line.
+    /// The handler takes ownership of the connection. `rest` has the bytes that followed the first line.
     func linkArrived(_ connection: Connection, version: Int, rest: [UInt8])
     func peerArrived(_ connection: Connection, version: Int, rest: [UInt8])
 }
 
-/// How connections of the text protocol come in: clients while there are places for them, other nodes always.
+/// Accepts connections of the text protocol: clients while slots are free, and other nodes always.
 package struct TextAcceptor {
-    /// Besides the clients' places.
+    /// The limit on operator connections, which is separate from the limit on clients.
     private static let operatorsMax = 16
 
     let service: ClientService
@@ -53,14 +53,14 @@ package struct TextAcceptor {
         }
     }
 
-    /// Somebody came by the socket in the data folder, which the node's user and root alone can open. They could as well read its files, so they are asked for
-    /// no account: a node whose database is down, which knows none, can be operated all the same.
+    /// Accepts a connection on the data directory's socket, which only the node's user and root can open. They can read the data files
+    /// anyway, so they need no login. This also lets them operate a node whose database is down and cannot check accounts.
     package func acceptOperator(_ descriptor: Int32) {
         let channel = Channel(service.environment.loop, descriptor)
         if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
         guard service.sessions.count < Self.operatorsMax else {
             let explanation =
-                "\(Self.operatorsMax) are connected by the node's data folder already; end one of them, or connect to \(service.environment.node.address)"
+                "\(Self.operatorsMax) operators already use the data directory's socket; close one, or connect to \(service.environment.node.address)"
             return turnAway(channel, ReplyError(.tooManyConnections, explanation))
         }
         let client = TextFrontEnd(self, channel)
@@ -71,7 +71,7 @@ package struct TextAcceptor {
         service.serve(client.session)
     }
 
-    /// Tells a client why it is not served.
+    /// Sends the error and closes the connection.
     private func turnAway(_ channel: Channel, _ error: ReplyError) {
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return }
         channel.write { ReplyWriter().error(error, into: &$0) }
@@ -82,14 +82,14 @@ package struct TextAcceptor {
 extension ReplyError {
     static let plain = ReplyError(
         .badRequest,
-        "this node takes other nodes by TLS alone: give the one that asks the secret (cluster.secretFile); where it is too old for TLS, upgrade it, and meanwhile set tls.nodes to \"prefer\" here"
+        "this node takes other nodes by TLS alone: give the connecting node the secret (cluster.secretFile); if it is too old for TLS, upgrade it, and meanwhile set tls.nodes to \"prefer\" here"
     )
     static let plainClient = ReplyError(
         .authRequired, "this node takes clients by TLS alone (tls.clients is \"require\"): use ddbnode console --tls, or openssl s_client")
 
 }
 
-/// A connection beyond the clients' places: another node, which shows that in its first line, or a client, which is told that there is no room.
+/// A connection that found no free slot. It is accepted if its first line shows that it is another node's, and rejected otherwise.
 private final class UnidentifiedConnection: ChannelHandler {
     private static let lineBytesMax = 64
     private static let beginnings = [".link ", ".peer "].map { Array($0.utf8) }
@@ -113,11 +113,11 @@ private final class UnidentifiedConnection: ChannelHandler {
             return
         }
         door.service.unidentified.leave(self)
-        // It takes no client's place: its first request makes it a link.
+        // The connection takes no client slot, because its first request turns it into a peer connection.
         let client = TextFrontEnd(door, channel)
         channel.handOver(to: client)
         bytes.withUnsafeBytes { client.received($0) }
-        // A link has taken the connection along by now: this one only began like one.
+        // A real peer connection has been detached by now, so this closes only one that merely began like one.
         channel.closeWhenSent()
     }
 

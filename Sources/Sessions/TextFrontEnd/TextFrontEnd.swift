@@ -6,9 +6,9 @@ import SessionRuntime
 import TLS
 import TextProtocol
 
-/// One client of the text protocol: lines become requests, replies lines or JSON.
+/// One client connection of the text protocol. It decodes lines into requests, and encodes replies as lines or JSON.
 final class TextFrontEnd: ChannelHandler, FrontEnd {
-    /// Below what counts against the replies of all clients: strangers that read nothing take no room from others.
+    /// This is too small to count against the shared output budget, so unauthenticated clients that do not read cannot exhaust it.
     private static let outputBytesMaxBeforeLogin = 8 << 10
 
     private let outputBytesMax: Int
@@ -16,7 +16,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private let channel: Channel
     private let replies: TextReplies
     private var reader = RequestReader(lineBytesMax: 0)
-    /// A slave's node is there, which passes its client's requests on.
+    /// Whether the peer is a slave that forwards its client's requests.
     private var isForwarded = false
     private var hasBegun = false
     private(set) lazy var session = door.service.newSession(self, replies)
@@ -39,7 +39,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     func inputEnded() {
         session.inputEnded()
-        // It may wait for its replies, or be gone: then what it runs is ended.
+        // The client may have half-closed and still wait for its replies. If it has disconnected, its running statement is ended.
         if channel.isOpen { channel.watchPeer() }
     }
 
@@ -69,7 +69,8 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         return nil
     }
 
-    /// Nil where it may go on. The first request shows whether a client is there, which then may or may not go on as it came, and what it is besides.
+    /// Returns a fatal error if the connection violates the TLS policy, or nil. A client's first request also authorizes it by its
+    /// transport.
     private func refusal(of request: Request) -> ClientRequest? {
         if case .command(.forwarded) = request, !door.service.environment.common.encryption.admits(channel) { return .fatal(.plain) }
         guard !hasBegun else { return nil }
@@ -79,7 +80,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         return door.service.environment.common.encryption.lets(channel) ? nil : .fatal(.plainClient)
     }
 
-    /// Who knows the secret could take all data as a node does, so nothing is kept from it here.
+    /// A client with the cluster's secret could copy all data as a node does, so it gets full access.
     private func authorizeByTransport() {
         guard let transport = channel.transport else { return }
         if transport.isNode { return session.identity.method = .clusterSecret }
@@ -87,7 +88,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         session.identity.method = .certificate(name)
     }
 
-    /// Another node, whose connection belongs to the node's own loop from now on.
+    /// Hands another node's connection over to the node's own loop.
     private func isNode(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
         let (nodes, rest) = (door.nodes, reader.drainRemainingBytes())
         session.ended()
@@ -106,7 +107,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
             session.answer(.format(format))
         case .forwarded(let slave, let version):
             isForwarded = session.acceptForwarding(from: slave, version: version, over: channel) || isForwarded
-        default: session.answer(ReplyError(.badRequest, "this can't be asked for here"))
+        default: session.answer(ReplyError(.badRequest, "this command is not available here"))
         }
     }
 
@@ -123,7 +124,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 }
 
 extension Request {
-    /// Other nodes are let in by rules of their own.
+    /// Whether a client sent the request. Other nodes have their own admission rules.
     fileprivate var isClients: Bool {
         switch self {
         case .command(.link), .command(.peer), .command(.forwarded): false

@@ -10,7 +10,7 @@ final class TextReplies: ReplySink {
     private let channel: Channel
     var writer = ReplyWriter()
     private var rows: RowsWriter?
-    /// The client has a part of a row.
+    /// Whether the client has received only part of a row.
     private var isWithinRow = false
     private var columnCount = 0
     private var parts = StreamingRowParser(count: 0)
@@ -28,7 +28,7 @@ final class TextReplies: ReplySink {
 
     func row(_ row: borrowing ResultRow) {
         let row = copy row
-        // Taken out while it is written to: the two live in one object.
+        // `rows` is moved into a local variable while it is mutated, to avoid overlapping access to this object.
         guard var writer = rows else { return }
         rows = nil
         channel.write { out in
@@ -71,7 +71,7 @@ final class TextReplies: ReplySink {
     }
 
     func failed(_ error: ReplyError) {
-        // Whatever came now would be read as a part of the row.
+        // The client would read an error as part of the unfinished row.
         if isWithinRow { return channel.closeWhenSent() }
         let rows = rows
         self.rows = nil
