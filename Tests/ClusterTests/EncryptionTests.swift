@@ -239,7 +239,7 @@ extension WholeClusters {
                 try cluster.requireSameEverywhere()
                 #expect(try client.value("SELECT COUNT(*) FROM d.t") == "\(written)")
                 try cluster.master.reload(["cluster": "{}"])
-                try waitUntil("none is left without one") { cluster.master.logText.contains("the nodes' secret is gone") }
+                try waitUntil("none is left without one") { cluster.master.logText.contains("the cluster secret is missing") }
                 let late = try cluster.add("late", ["cluster": #"{"secret": "\#(old)"}"#])
                 try late.launch()
                 try waitUntil("who has the old one is refused") { late.logText.contains("no TLS with the master's node") }

@@ -36,12 +36,12 @@ extension WholeClusters {
             try Cluster.run(slaves: 1, ["failover": #"{"mode": "automatic", "clientWaitMs": 1000}"#]) { cluster in
                 let (old, new) = (cluster.master, cluster.slave(1))
                 try waitUntil("both vote") { try old.status("members") == "1=voter 2=voter" }
-                #expect(try old.status("failover").hasPrefix("by hand: of two voting nodes"))
+                #expect(try old.status("failover").hasPrefix("manual: of two voting nodes"))
                 let client = try old.connect()
                 try client.ok("CREATE DATABASE d")
                 try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 try cluster.waitForSlaves()
-                #expect(try new.connect().refused("BAD-REQUEST", ".promote").contains("say .switchover 2 there"))
+                #expect(try new.connect().refused("BAD-REQUEST", ".promote").contains("run .switchover 2 there"))
                 old.kill()
                 #expect(try new.connect().refused("NO-QUORUM", ".promote").contains(".promote force"))
                 let reply = try new.connect().ok(".promote force")
@@ -71,7 +71,7 @@ extension WholeClusters {
                 cluster.slave(2).kill()
                 try cluster.slave(2).launch()
                 try cluster.slave(2).waitUntilServing()
-                #expect(try cluster.slave(2).connect().refused("NOT-READY", ".promote").contains("has more than this one"))
+                #expect(try cluster.slave(2).connect().refused("NOT-READY", ".promote").contains("has a longer log than this one"))
                 #expect(try cluster.slave(1).connect().ok(".promote").word("epoch") == "2")
                 try cluster.slave(2).connect().ok("INSERT INTO d.t VALUES (2)")
                 try old.launch()
@@ -101,7 +101,7 @@ extension WholeClusters {
                 try #require(changed.code == 0, "\(changed.output)")
                 try old.launch()
                 try waitUntil("it is up") { (try? old.connect().ok(".role").word("role")) == "slave" }
-                try waitUntil("it says why") { old.logText.contains("does not lead unasked") }
+                try waitUntil("it says why") { old.logText.contains("does not resume that role") }
                 try waitUntil("it is made master") { try old.connect().run(".promote force").error == nil }
                 try old.connect().ok("INSERT INTO d.t VALUES (1)")
             }

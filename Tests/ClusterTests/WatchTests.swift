@@ -57,7 +57,7 @@ extension WholeClusters {
                         #expect(node.logText.contains("\(name) was "), "\(name)")
                     }
                     #expect(node.logText.contains("changed behind the node's back"))
-                    try waitUntil("all is well again") { try !node.status("health").contains("behind the node's back") }
+                    try waitUntil("all is well again") { try !node.status("health").contains("made directly in its database") }
                 }
                 try cluster.master.connect().ok("INSERT INTO d.t VALUES (1)")
                 try cluster.requireSameEverywhere()
@@ -90,7 +90,7 @@ extension WholeClusters {
                     try cluster.master.root(sql)
                     for (node, count) in zip(cluster.nodes, before) {
                         try waitUntil("\(node.name) sets right: \(sql)", within: 20) { try Int(node.status("database.corrections")) ?? 0 > count }
-                        try waitUntil("all is well again") { try !node.status("health").contains("behind the node's back") }
+                        try waitUntil("all is well again") { try !node.status("health").contains("made directly in its database") }
                     }
                     let clients = try (0..<6).map { _ in try cluster.master.connect() }
                     for client in clients { try client.ok("BEGIN") }

@@ -208,7 +208,7 @@ extension WholeClusters {
                 try client.ok(".remove 3")
                 try waitUntil("the rest goes on as two") { try cluster.slave(1).status("members") == "1=voter 2=voter" }
                 try client.ok("INSERT INTO d.t VALUES (1)")
-                #expect(try cluster.master.status("failover").hasPrefix("by hand: of two"))
+                #expect(try cluster.master.status("failover").hasPrefix("manual: of two"))
                 kill(second.pid, SIGCONT)
                 try waitUntil("the second is let in now") { try cluster.master.status("members") == "1=voter 2=voter 4=witness" }
                 try waitUntil("and records") { try second.status("in_sync") == "1,2" }

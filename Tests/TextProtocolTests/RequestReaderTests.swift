@@ -101,7 +101,7 @@ import TextProtocol
             Issue.record("\(all)")
             return
         }
-        #expect(message.contains("it is written: \(line.prefix { $0 != " " })"))
+        #expect(message.contains("usage: \(line.prefix { $0 != " " })"))
         #expect(all.dropFirst() == [.command(.ping)])
     }
 

@@ -10,27 +10,27 @@ package import Replication
 import SystemIO
 package import Telemetry
 
-/// What an election asks of its node, and has it do.
+/// The node state that an election reads, and the role changes that it triggers.
 @LoopActor package protocol ElectionDelegate: AnyObject {
-    /// What of this node counts; nil while its log is not known.
+    /// This node's state as a voter. Nil while the end of its log is unknown.
     var standing: VoterState? { get }
-    /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
+    /// - Parameter isAsked: whether an operator or the master has asked this node to campaign, which works without automatic failover too.
     func standing(isAsked: Bool) -> VoterState?
-    /// That epoch is on disk.
+    /// Called after the attempt to persist this epoch.
     func began(_ epoch: Epoch)
-    /// This node won that epoch.
+    /// Called when this node has won the epoch.
     func lead(_ epoch: Epoch)
-    /// It follows that one; nil: nobody is known to lead.
+    /// Called when this node follows `leader`, which is nil if no leader is known.
     func follow(_ leader: NodeID?, _ epoch: Epoch)
-    /// It led, and does no more.
+    /// Called when this node steps down.
     func stopLeading(_ epoch: Epoch, _ why: StepDownReason)
-    /// Another node's list of the members.
+    /// Receives another node's member list.
     func install(members text: String)
-    /// A witness has it kept who is in sync; what is on disk after that, or nil where nothing could be stored.
+    /// Stores the in-sync set on a witness. Returns the record that is then on disk, or nil if storing failed.
     func keep(_ record: InSyncRecord) -> InSyncRecord?
 }
 
-/// This node's part in finding a leader: feeds the election, does what it says, talks to the others.
+/// Drives the `Election` state machine: feeds it events, performs its actions, and exchanges messages with the other nodes.
 @LoopActor package final class ElectionDriver {
     private let context: NodeContext
     private unowned let host: any ElectionDelegate
@@ -39,11 +39,11 @@ package import Telemetry
     private var places = MemberAddresses()
     private var timer: TimerID?
     private var lastHeardMs = 0
-    /// When this node last followed or was a leader; nil: not since it started.
+    /// The last time that this node followed a leader or was one. Nil if that has not happened since its start.
     private var ledMs: Int?
     package private(set) var loss: FailoverTimer
     private var isStopped = false
-    /// The disk holds what this node must remember. While it does not, nothing is promised to anybody.
+    /// Whether the epoch and vote are on disk. Until they are, this node makes no promises to other nodes.
     private var isStored: Bool { context.directory.state.hardState == election.hardState }
 
     package init(_ context: NodeContext, for host: any ElectionDelegate, seed: UInt64) {
@@ -70,7 +70,7 @@ package import Telemetry
         lines = [:]
     }
 
-    /// The node was given its number: it is somebody now.
+    /// Resets the election state under the node ID that the master assigned.
     package func named() {
         election = Election(
             own: context.id, hardState: election.hardState, electionTimeoutMs: election.electionTimeoutMs, seed: .random(in: .min ... .max),
@@ -79,20 +79,20 @@ package import Telemetry
 
     // MARK: Events
 
-    /// Nobody elected it, and nobody need to.
+    /// Makes this node the leader in a cluster that needs no election.
     package func leadUnelected() {
         election.leadUnelected(nowMs: EventLoop.nowMs())
         schedule()
     }
 
-    /// Data came over the leader's link.
+    /// Call this when data arrives over the leader's link.
     package func heardLeader(_ id: NodeID, epoch: Epoch) {
         let now = EventLoop.nowMs()
-        // Each piece of a stream tells the same.
+        // A stream calls this for every chunk, so skip repeats within one millisecond.
         guard now != lastHeardMs || election.leader != id || epoch != election.epoch else { return }
         (lastHeardMs, ledMs) = (now, now)
         loss.heard(id, nowMs: now)
-        // That an election is due later is seen when the timer looks; here events pass.
+        // This is the hot path, so the timer is not rescheduled. It sees the later election deadline when it fires.
         let actions = election.heardLeader(id, epoch: epoch, nowMs: now)
         if !actions.isEmpty { perform(actions) }
     }
@@ -102,7 +102,7 @@ package import Telemetry
         perform(election.leaderGone(id, nowMs: EventLoop.nowMs()))
     }
 
-    /// A follower answered the heartbeat that was sent to it then.
+    /// Records a follower's response to the heartbeat that was sent at `sentMs`.
     package func heard(from id: NodeID, sentMs: Int) { election.heard(from: id, sentMs: sentMs) }
 
     package func saw(_ epoch: Epoch) { perform(election.saw(epoch, nowMs: EventLoop.nowMs())) }
@@ -114,7 +114,7 @@ package import Telemetry
         perform(election.handOver(to: id))
     }
 
-    /// An operator wants this node to be master. False when it can't stand.
+    /// Starts a campaign at an operator's request. Returns false if this node cannot campaign.
     package func stand() -> Bool {
         guard let standing = host.standing else { return false }
         perform(election.stand(nowMs: EventLoop.nowMs(), standing: standing))
@@ -127,7 +127,7 @@ package import Telemetry
         guard !isStopped else { return }
         defer { schedule() }
         guard let standing = host.standing, mayPromise() else { return }
-        // A leader that nobody would follow in office stays: reads and writes have their own conditions.
+        // Without automatic failover no node would succeed this leader, so it stays. Reads and writes have their own quorum checks.
         if election.isLeader, !context.hasAutomaticFailover { return }
         perform(election.ticked(nowMs: EventLoop.nowMs(), standing: standing))
     }
@@ -135,7 +135,7 @@ package import Telemetry
     private func schedule() {
         guard !isStopped else { return }
         context.loop.cancel(timer)
-        // What is due can't be done without a standing, nor without a disk; it is looked at again now and then.
+        // No deadline can be acted on without a voter state or a working disk, so poll at a fixed interval then.
         let isIdle = election.isLeader || host.standing == nil || !isStored
         let rest = isIdle ? .max : election.dueMs - EventLoop.nowMs()
         timer = context.loop.after(milliseconds: max(1, min(rest, election.electionTimeoutMs / 8))) { [weak self] in self?.tick() }
@@ -148,7 +148,7 @@ package import Telemetry
         schedule()
     }
 
-    /// Does them in order; what is for `asker` is given back as the answer to what it asked.
+    /// Performs the actions in order. Messages for `asker` are returned as the response to its request.
     private func perform(_ actions: [Election.Action], answering asker: NodeID?) -> [ElectionReply] {
         var answer: [ElectionReply] = []
         var isOnDisk = true
@@ -188,7 +188,7 @@ package import Telemetry
         }
     }
 
-    /// Stores what could not be stored before; false when that fails again.
+    /// Retries a failed write of the epoch and vote. Returns whether they are on disk.
     package func mayPromise() -> Bool { isStored || keep(election.hardState) }
 
     private func send(_ request: ElectionRequest, to id: NodeID) {
@@ -198,7 +198,7 @@ package import Telemetry
     private func received(_ reply: ElectionReply, from id: NodeID) {
         switch reply {
         case .vote(let vote):
-            context.log.debug("a node answered for its vote", ["node": "\(id)", "epoch": "\(vote.asked)", "granted": "\(vote.isGranted)"])
+            context.log.debug("received a vote reply", ["node": "\(id)", "epoch": "\(vote.asked)", "granted": "\(vote.isGranted)"])
             guard let standing = host.standing else { return }
             perform(election.received(vote, from: id, nowMs: EventLoop.nowMs(), standing: standing))
         case .members(let text): host.install(members: text)
@@ -206,9 +206,9 @@ package import Telemetry
         }
     }
 
-    // MARK: Asking and answering
+    // MARK: Requests
 
-    /// Asks another member; `done` hears the rows of its answer, or nil.
+    /// Sends a request to another member. `done` receives the replies, or nil on failure.
     package func ask(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
         guard let line = line(to: id) else { return done(nil) }
         line.ask(.election(request), milliseconds: election.electionTimeoutMs) { [weak self] rows in
@@ -228,11 +228,11 @@ package import Telemetry
         return line
     }
 
-    // MARK: Where they are
+    // MARK: Addresses
 
     package func address(of member: Member) -> NodeAddress { places.address(of: member) }
 
-    /// A node that proved who it is.
+    /// Records the address of a peer that has authenticated.
     package func met(_ peer: Frame.Hello) {
         guard let member = context.membership.configuration.members.first(where: { $0.uuid == peer.uuid }), let address = NodeAddress(peer.address)
         else { return }
@@ -243,23 +243,23 @@ package import Telemetry
 
     // MARK: Leading
 
-    /// This node leads, and tells one that has no link to it.
+    /// Announces this node's leadership to a member that has no link to it.
     package func announce(to id: NodeID, byForce: Bool) {
         ask(id, .leads(epoch, byForce: byForce)) { [weak self] replies in
             guard let self else { return }
             if let epoch = replies?.epoch { return self.saw(epoch) }
-            // It goes by another list, in which this node is not.
+            // The peer's member list does not include this node.
             if let text = replies?.members { self.compare(text, of: id) }
         }
     }
 
-    /// An operator made another node master without this one and others. These have a master, or had one a moment ago and choose the next.
+    /// Whether this node should ignore a master that was promoted by force, because the remaining nodes have a leader or are electing one.
     private var goesOnWithoutForced: Bool {
         guard context.hasAutomaticFailover, !context.membership.list.isForced else { return false }
         return leader != nil || ledMs.map { EventLoop.nowMs() - $0 < 5 * electionTimeoutMs } ?? false
     }
 
-    /// Of two lists the newer counts, whoever has it.
+    /// Sends this node's member list to the peer if the peer's is older.
     private func compare(_ text: String, of id: NodeID) {
         guard let theirs = Membership.parse(text), theirs.configuration.stamp < context.membership.configuration.stamp else { return }
         ask(id, .members(context.membership.text)) { _ in }
@@ -272,7 +272,7 @@ package import Telemetry
             host.install(members: text)
             return []
         }
-        // One of the two does not know the other's list.
+        // The two nodes have different member lists.
         guard context.membership.list.hears(id, uuid: uuid, own: context.id) else {
             return context.directory.state.gaveWay ? [] : [.members(context.membership.text)]
         }
@@ -289,18 +289,18 @@ package import Telemetry
             return []
         case .leads(let epoch, let byForce):
             if byForce, leader != id, goesOnWithoutForced { return [] }
-            // Whether the master by force gives way to them shows when they lead for a while: see `ForcedLeadership`. Until then they need not know of it.
+            // A forced master gives way only after the others have led for a while (see `ForcedLeadership`). Until then it does not reply.
             if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isForced { return [] }
             if epoch >= election.epoch { perform(election.heardLeader(id, epoch: epoch, nowMs: now)) }
             return [.epoch(election.epoch)]
         case .members: return []
         case .record(let record):
-            // Of a leader of this epoch, or a later one that has not been heard of yet.
+            // The record comes from the leader of this epoch, or of a later one that this node has not heard of yet.
             perform(election.heardLeader(id, epoch: record.epoch, nowMs: now))
             guard record.epoch == election.epoch, context.isWitness, mayPromise() else { return [.epoch(election.epoch)] }
             return [.epoch(election.epoch)] + (host.keep(record).map { [.record($0)] } ?? [])
         case .standing:
-            // Who asks may be where nobody looks for it, and not know where the others are.
+            // The requester may have moved, and may not know the other members' addresses, so include the member list.
             let standing = PeerStatus(
                 id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, host.standing)
             return [.standing(standing), .members(context.membership.text)]

@@ -1,29 +1,29 @@
 package import ClusterModel
 package import Consensus
 
-/// Where members are that moved since the list of them was made, as far as this node knows. The next master's list has it; until there is one, nodes that
-/// all moved must find each other.
+/// Tracks members whose address differs from the member list. The next master's list will have the new addresses, but nodes that have all
+/// moved must find each other before they can elect one.
 package struct MemberAddresses {
-    /// Where they proved to be, held while the list says what it said then.
+    /// The authenticated addresses. Each is valid while the member's listed address is unchanged.
     private var found: [NodeID: (listed: NodeAddress, now: NodeAddress)] = [:]
-    /// Where one that does not answer is looked for next: a guess, which nobody else is told.
+    /// The addresses to try next for unreachable members. They are guesses, and are never passed on.
     private var guesses: [NodeID: NodeAddress] = [:]
 
     package init() {}
 
-    /// That member's node proved to be there.
+    /// Records that the member authenticated with this address.
     package mutating func learned(_ member: Member, at address: NodeAddress) {
         guesses[member.id] = nil
         found[member.id] = address == member.address ? nil : (member.address, address)
     }
 
-    /// It does not answer: next time it is tried where this node was told to find its master, or where it is by all that is known. Who answers there
-    /// proves who it is.
+    /// Records that the member did not respond. Attempts alternate between the configured master address and the member's known address. A
+    /// wrong guess is safe, because the peer must authenticate.
     package mutating func missed(_ member: Member, master: NodeAddress?) {
         if guesses.removeValue(forKey: member.id) == nil, let master, master != address(of: member) { guesses[member.id] = master }
     }
 
-    /// Nothing came of a question that went to that place while there was a master: where it was a guess, it was a wrong one.
+    /// Discards a guessed address after a request to it failed while the cluster had a master.
     package mutating func failed(_ id: NodeID, at address: NodeAddress) { if guesses[id] == address { guesses[id] = nil } }
 
     package func address(of member: Member) -> NodeAddress {
@@ -31,6 +31,6 @@ package struct MemberAddresses {
         return place.now
     }
 
-    /// Where to dial it.
+    /// Returns the address for the next connection attempt.
     package func next(_ member: Member) -> NodeAddress { guesses[member.id] ?? address(of: member) }
 }

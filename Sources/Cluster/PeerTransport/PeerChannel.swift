@@ -7,15 +7,15 @@ package import NodeCore
 package import PeerProtocol
 package import Replication
 
-/// The asking side of a connection between peers: dials, proves, then forwards what comes.
+/// The client side of a peer connection. It connects, authenticates, and then reports incoming frames as events.
 @LoopActor package final class PeerChannel: ChannelHandler {
     package enum Event {
-        /// The other side is whom it should be.
+        /// The peer has authenticated as the expected node.
         case ready
-        /// What answers the last `ask`.
+        /// The response to the last `ask`.
         case answered(Frame)
         case snapshot(RPCClientMachine.SnapshotStep)
-        /// It is over, and why; told once, but not after `close()`.
+        /// The connection has ended. This is reported once, and never after `close()`.
         case ended(LinkRefusal)
     }
 
@@ -29,7 +29,7 @@ package import Replication
     package private(set) var lastHeardMs = EventLoop.nowMs()
     package var isConnected: Bool { channel != nil }
 
-    /// Not reading any further.
+    /// Whether reading is suspended.
     package var isPaused = false {
         didSet {
             guard isPaused != oldValue else { return }
@@ -38,7 +38,7 @@ package import Replication
         }
     }
 
-    /// Dials at once; `event` is not called from within.
+    /// Starts connecting immediately. `event` is never called from within the initializer.
     package init(_ context: NodeContext, _ id: NodeID, at address: NodeAddress, connectMs: Int, event: @escaping @LoopActor (Event) -> Void)
         throws(Digests
         .NoRandomness)
@@ -66,7 +66,7 @@ package import Replication
         channel.write(Array(".peer \(PeerRequest.version)\n".utf8))
     }
 
-    /// Once it is ready, and the answer to what was asked before is here.
+    /// Sends a request. Call this only after `ready`, and after the response to the previous request.
     package func ask(_ request: PeerRequest) { perform(link.ask(request.fields)) }
 
     package func requestSnapshot(_ kind: SnapshotKind) { perform(link.requestSnapshot(kind)) }
@@ -105,7 +105,7 @@ package import Replication
         event?(.ended(refusal))
     }
 
-    /// Ends it; nothing is told any more.
+    /// Closes the connection. No further events are reported.
     package func close() {
         event = nil
         dialer?.cancel()

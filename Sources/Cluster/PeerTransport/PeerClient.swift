@@ -7,9 +7,9 @@ import NodeLogging
 package import PeerProtocol
 import Replication
 
-/// A connection to another node over which it is asked: dialled when it is needed, kept while it works.
+/// Sends requests to another node. It connects on demand, and reuses the connection until it fails.
 ///
-/// One question after another; a question that can't be put or is not answered in time is answered by nil. Whoever asks asks again.
+/// Requests run one at a time. A request that cannot be sent or times out completes with nil, and retrying is up to the caller.
 @LoopActor package final class PeerClient {
     private struct Question {
         let request: PeerRequest
@@ -22,7 +22,7 @@ import Replication
     private let context: NodeContext
     package let id: NodeID
     package let address: String
-    /// The other side proved to be that node.
+    /// Called when the peer has authenticated as the expected node.
     private let reached: @LoopActor () -> Void
     private var channel: PeerChannel?
     private var isReady = false
@@ -37,7 +37,7 @@ import Replication
         self.reached = reached
     }
 
-    /// `done` hears the answer's rows, or nil after `milliseconds` at the latest.
+    /// Sends a request. `done` receives the response's rows, or nil on failure, within `milliseconds`.
     package func ask(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
         guard waiting.count < Self.waitingMax else { return done(nil) }
         waiting.append(Question(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
@@ -45,7 +45,7 @@ import Replication
         if channel == nil { dial(milliseconds) } else { next() }
     }
 
-    /// The same for the only question of this line, which lives until that is answered.
+    /// Sends a single request and then closes the connection. The client stays alive until the request completes.
     package func askOnce(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
         ask(request, milliseconds: milliseconds) { [self] rows in
             close()
@@ -80,24 +80,24 @@ import Replication
             asked = nil
             if case .response(let rows) = frame { question?.done(rows) } else { question?.done(nil) }
             next()
-        case .snapshot: break  // asked for over a connection of its own alone
+        case .snapshot: break  // Snapshots use a dedicated connection.
         case .ended(let why):
-            context.log.debug("a node can't be asked", ["node": "\(id)", "why": why.explanation])
+            context.log.debug("a peer request failed", ["node": "\(id)", "why": why.explanation])
             fail()
         }
     }
 
-    /// Questions have their time, whatever became of the connection.
+    /// Enforces the requests' deadlines, whatever the state of the connection.
     private func watch() {
         guard timer == nil, let due = ([asked].compactMap { $0 } + waiting).map(\.dueMs).min() else { return }
         timer = context.loop.after(milliseconds: max(1, due - EventLoop.nowMs())) { [weak self] in
             guard let self else { return }
             self.timer = nil
             let now = EventLoop.nowMs()
-            // An answer that is late would be taken for the next question's.
+            // Close the connection, because a late response would be mistaken for that of the next request.
             if let asked = self.asked, asked.dueMs <= now { return self.fail() }
             let late = self.waiting.filter { $0.dueMs <= now }
-            // Who did not even prove itself in that time may be gone for good, without a word.
+            // A peer that has not even authenticated by now may have vanished without closing the connection.
             if !self.isReady, !late.isEmpty { return self.fail() }
             self.waiting.removeAll { $0.dueMs <= now }
             for question in late { question.done(nil) }

@@ -15,7 +15,7 @@ enum AdminRoute: String {
     /// - Parameter body: nothing, or a JSON object. The query may carry the same parameters.
     func parse(body: [UInt8], query: [String: String]) throws(ReplyError) -> (command: AdminCommand, leader: NodeID?) {
         guard var rest = (body.isEmpty ? [:] : FlatJSON.members(of: body))?.merging(query, uniquingKeysWith: { first, _ in first }) else {
-            throw ReplyError(.badRequest, #"the body is no JSON object of plain values, such as {"candidate": "2"}"#)
+            throw ReplyError(.badRequest, #"the body is not a JSON object of plain values, such as {"candidate": "2"}"#)
         }
         func node(_ name: String) throws(ReplyError) -> NodeID? {
             guard let text = rest.removeValue(forKey: name) else { return nil }

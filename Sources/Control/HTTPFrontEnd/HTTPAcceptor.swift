@@ -4,7 +4,7 @@ package import SessionRuntime
 package import SystemIO
 import TLS
 
-/// How connections of HTTP come in. They take no client's place, so a node that is full still answers its probes.
+/// Accepts HTTP connections. They use no client slots, so a node at its connection limit still answers probes.
 package struct HTTPAcceptor {
     let service: ClientService
     let observer: Monitor
@@ -14,7 +14,8 @@ package struct HTTPAcceptor {
         (self.service, self.observer, self.feed) = (service, observer, feed)
     }
 
-    /// On this loop, as long as the process lives: connections that it has no time for wait in the kernel, and take nothing of the node's.
+    /// Listens on this loop until the process exits. If the loop is busy, connections wait in the kernel's backlog and use no node
+    /// resources.
     package func listen(_ bound: Listener.Bound) throws(SystemError) {
         _ = try Listener(service.environment.loop, bound, accepted: accepted) { _ in service.environment.reportShortage(of: .descriptors) }
     }

@@ -4,15 +4,15 @@ import HTTPProtocol
 import SessionRuntime
 import Telemetry
 
-/// One connection of HTTP: a request at a time, each within the time of `ClientService.httpConnections`.
+/// An HTTP connection. It handles one request at a time, each within the timeout of `ClientService.httpConnections`.
 final class HTTPConnection: ChannelHandler {
-    /// Beyond so many, one goes of the host that has the most.
+    /// Above this limit, a connection of the host with the most connections is closed.
     private static let countMax = 256
-    /// The same while they take descriptors that the node needs itself.
+    /// The lower limit that applies while connections use the node's reserved file descriptors.
     private static let countMaxInWant = 8
 
     let channel: Channel
-    /// Ends what is done for the request at hand.
+    /// Cancels the work for the current request.
     var abandon: (() -> Void)?
     private let service: ClientService
     private let host: PeerHost
@@ -34,7 +34,7 @@ final class HTTPConnection: ChannelHandler {
         service.httpConnections.enter(self, of: host, slotsMax: most) { [channel] _ in channel.close() }
     }
 
-    /// For an operator's request, which has limits of its own.
+    /// Removes the deadline, for example for an operator's request, which has its own timeouts.
     func liftDeadline() { service.httpConnections.leave(self) }
 
     // MARK: Requests
@@ -63,14 +63,14 @@ final class HTTPConnection: ChannelHandler {
         channel.write { response.encode(answering: request?.method ?? "GET", isLast: isLast, into: &$0) }
         renewDeadline()
         if isLast { return channel.closeWhenSent() }
-        // Behind what others have asked meanwhile.
+        // Let other connections' pending work run before the next request.
         service.environment.loop.callback { [self] in
             request = nil
             proceed()
         }.call()
     }
 
-    /// The body follows by the channel, until one side closes that.
+    /// Sends the response header. The caller writes the body to the channel until either side closes it.
     func stream(_ response: HTTPResponse) {
         isStreaming = true
         liftDeadline()
@@ -81,7 +81,7 @@ final class HTTPConnection: ChannelHandler {
     func drained() { proceed() }
 
     func inputEnded() {
-        // By TLS the end may come together with a request: that is answered, and the deadline closes.
+        // With TLS, end of input can arrive together with a request. That request is answered, and the deadline closes the connection.
         if isStreaming { channel.close() } else if request == nil { channel.closeWhenSent() }
     }
 

@@ -6,11 +6,11 @@ import SessionRuntime
 import TLS
 import Telemetry
 
-/// One request, until it is answered. Here is what anybody may ask who reaches the port.
+/// Routes one HTTP request, and answers those that need no authentication.
 struct HTTPExchange {
-    /// A node whose own loop has not answered after this is not alive.
+    /// The node counts as unavailable if its main loop does not respond within this time.
     private static let aliveMs = 5000
-    /// Nothing but the page itself runs in it, and no other page holds it.
+    /// The dashboard's Content-Security-Policy forbids foreign scripts and framing.
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; img-src data:; connect-src 'self'; frame-ancestors 'none'"
 
@@ -25,7 +25,7 @@ struct HTTPExchange {
 
     func begin() {
         guard service.environment.common.encryption.lets(connection.channel) else {
-            return refuse(.forbidden, "this node takes clients by TLS alone (tls.clients is \"require\"): use https")
+            return refuse(.forbidden, "this node accepts only TLS connections (tls.clients is \"require\"): use https")
         }
         guard !service.environment.common.encryption.hasRevoked(connection.channel.transport) else { return connection.channel.close() }
         let operating = OperatorRequest(environment: service.environment, connection: connection, request: request)
@@ -50,10 +50,10 @@ struct HTTPExchange {
     private func allowing(_ methods: [String], _ body: () -> Void) {
         if methods.contains(request.method) { return body() }
         let list = methods.joined(separator: ", ")
-        connection.answer(HTTPResponse(.methodNotAllowed, error: "this is asked for by \(list)").with("Allow", list))
+        connection.answer(HTTPResponse(.methodNotAllowed, error: "this path allows only \(list)").with("Allow", list))
     }
 
-    /// The node's own loop finds it out; it is written here.
+    /// Fetches a value on the node's main loop, and encodes the response on this loop.
     private func tell<Value>(
         _ source: @escaping @LoopActor @Sendable (Monitor) -> SingleFlight<Value>, as response: @escaping (Value) -> HTTPResponse
     ) {
@@ -70,7 +70,7 @@ struct HTTPExchange {
         LoopActor.post { [observer = door.observer] in source(observer).get { found.give($0) } }
     }
 
-    /// To Patroni's load balancers `/` is the master's probe; a browser finds the dashboard there on every node.
+    /// Answers a probe. As in Patroni, `/` is the probe for the master. For a browser it is the dashboard, on every node.
     private func tell(_ probe: Probe) {
         let lag = request.query["lag"].flatMap { LagLimit($0) }
         if lag == nil, request.query["lag"] != nil { return refuse(.badRequest, "lag is a size or a time, such as 1048576, 16MB, 500ms or 5s") }

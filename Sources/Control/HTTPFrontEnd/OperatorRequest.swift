@@ -44,7 +44,7 @@ struct OperatorRequest {
     }
 
     private func logIn(then body: @escaping (ClientIdentity) -> Void) {
-        guard !request.isCrossOrigin else { return refuse(.forbidden, "a page of another site has asked for this") }
+        guard !request.isCrossOrigin else { return refuse(.forbidden, "cross-origin requests are not allowed") }
         let client = ClientIdentity(environment.authenticator, connection.channel)
         connection.abandon = client.disconnected
         if let name = connection.channel.transport?.commonName, environment.settings.tls.isOperator(name) {

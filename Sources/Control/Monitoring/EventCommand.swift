@@ -6,27 +6,27 @@ import NodeCore
 import NodeLogging
 import Telemetry
 
-/// Runs `events.command` for each incident, in their order. Nothing waits for it.
+/// Runs `events.command` in the background for each incident, in order.
 @LoopActor final class EventCommand {
     private static let waitingMax = 100
 
-    /// So long `health` tells of a failure, as the example's alert does.
+    /// `health` reports a failure for this long, like the example Prometheus alert.
     private static let troubleMs = 300_000
 
     private let context: NodeContext
     private var failedMs: Int?
-    /// The first one runs.
+    /// The queue. The command is running for its first element.
     private var incidents: [Incident] = []
 
     init(_ context: NodeContext) { self.context = context }
 
     var trouble: String? {
         guard let failedMs, EventLoop.nowMs() - failedMs < Self.troubleMs else { return nil }
-        return "events.command has failed, so an event was not passed on; see events.log in the data folder."
+        return "events.command has failed, so an event was not passed on; see events.log in the data directory."
     }
 
     func add(_ incident: Incident) {
-        guard incidents.count <= Self.waitingMax else { return failed(incident, "\(Self.waitingMax) events wait for it already") }
+        guard incidents.count <= Self.waitingMax else { return failed(incident, "\(Self.waitingMax) events are already queued") }
         incidents.append(incident)
         if incidents.count == 1 { next() }
     }
@@ -50,6 +50,6 @@ import Telemetry
     private func failed(_ incident: Incident, _ why: String) {
         context.measures.commandsFailed += 1
         failedMs = EventLoop.nowMs()
-        context.log.warning("events.command failed; what it printed is in events.log in the data folder", ["event": incident.what, "why": why])
+        context.log.warning("events.command failed; what it printed is in events.log in the data directory", ["event": incident.what, "why": why])
     }
 }

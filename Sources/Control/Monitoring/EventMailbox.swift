@@ -1,9 +1,9 @@
 package import EventLoop
 import Synchronization
 
-/// Takes a dashboard's events from any thread to the loop of its connection.
+/// Passes a dashboard's events from any thread to the loop of its connection.
 package final class EventMailbox: Sendable {
-    /// With more than this untaken, its reader is given up.
+    /// The mailbox closes if more than this is unread.
     package static let bytesMax = 4 << 20
 
     private let state = Mutex<(bytes: [UInt8], reader: LoopPromise<[UInt8]>?, isOpen: Bool)>(([], nil, true))
@@ -15,7 +15,7 @@ package final class EventMailbox: Sendable {
 
     func add(_ bytes: [UInt8]) { deliver(bytes, to: nil) }
 
-    /// `reader` gets all that has come, as soon as that is something.
+    /// Gives `reader` all buffered bytes, as soon as there are any.
     package func take(_ reader: LoopPromise<[UInt8]>) { deliver([], to: reader) }
 
     private func deliver(_ bytes: [UInt8], to reader: LoopPromise<[UInt8]>?) {

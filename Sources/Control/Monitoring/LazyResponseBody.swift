@@ -1,6 +1,6 @@
 import Synchronization
 
-/// An answer for many askers, which is written once, by the first who needs it and on that one's thread.
+/// A response body that several requests share. It is encoded once, on the thread that first needs it.
 package final class LazyResponseBody: Sendable {
     private let write: @Sendable () -> [UInt8]
     private let written = Mutex<[UInt8]?>(nil)

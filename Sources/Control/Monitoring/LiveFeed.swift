@@ -8,17 +8,17 @@ import PeerTransport
 import SessionRuntime
 import Telemetry
 
-/// What open dashboards are sent, as server-sent events. While there is one, every node is asked twice a second; each answer is written once for all.
+/// Streams server-sent events to dashboards. While one is open, every node is polled twice a second. Each event is encoded once for all.
 @LoopActor package final class LiveFeed {
     package nonisolated static let watchersMax = 32
     private static let tickMs = 500
-    /// A node that answered last time does not after this. With a tick it leaves room within the 2 s in which a fault is to be shown.
+    /// The timeout for a node that answered the last poll. Together with one tick it stays below the 2 s in which a fault must be shown.
     private static let answerMs = 700
-    /// Of so many ticks, one asks for samples and digests, too.
+    /// Samples and digests are fetched once in this many ticks.
     private static let tablesTicks = 4
     private static let digestsMax = 10
 
-    /// What is known of one node.
+    /// The polling state of one node.
     @LoopActor private final class Source {
         /// Nil for this node.
         var line: PeerClient?
@@ -35,18 +35,18 @@ import Telemetry
     private var context: NodeContext { observer.context }
     private var watchers: [EventMailbox] = []
     private var sources: [NodeID: Source] = [:]
-    /// Nil: nobody watches.
+    /// Nil while no dashboard is open.
     private var ticks: Int?
     private var told: [String?] = []
 
     package init(_ observer: Monitor) { self.observer = observer }
 
-    /// Until it is closed; false: too many watch already.
+    /// Sends events to `watcher` until it is closed. Returns false if too many dashboards are open.
     package func add(_ watcher: EventMailbox) -> Bool {
         watchers.removeAll { !$0.isOpen }
         guard watchers.count < Self.watchersMax else { return false }
         watchers.append(watcher)
-        // It has nothing yet; the others pass over what they have.
+        // Send everything again for the new dashboard. The others ignore duplicates.
         for source in sources.values { (source.lastEvent, source.lastSampleMs, source.wantsTables) = (nil, 0, true) }
         if ticks == nil { tick() }
         return true
@@ -82,7 +82,7 @@ import Telemetry
         ask(id, source, .report, milliseconds: source.report == nil ? Monitor.reportMs : Self.answerMs) { [self] rows in
             (source.isAsked, source.wasAsked, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
             if id != context.id { sendCluster(onlyNews: true) }
-            // It may be elsewhere next time.
+            // Reconnect for the next poll, because the node's address may have changed.
             guard let report = source.report else { return source.line.take()?.close() ?? () }
             if report.lastEvent != source.lastEvent { fetchEvents(id, source, upTo: report.lastEvent) }
             if source.wantsTables { fetchTables(id, source) }
@@ -122,7 +122,7 @@ import Telemetry
         send(name) { .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))]) }
     }
 
-    /// It is written on the loop of HTTP. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
+    /// Encodes and sends an event on the HTTP loop. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
     private func send(_ name: String, _ document: @escaping @Sendable () -> JSONValueTree) {
         observer.host.clients.serveHTTP { [watchers] _ in
             let bytes = Array("event: \(name)\ndata: ".utf8) + document().bytes + [0x0a, 0x0a]

@@ -8,14 +8,15 @@ import PeerProtocol
 import PeerTransport
 package import Telemetry
 
-/// What is put on record of the cluster, and who hears of it.
+/// Records cluster events in the audit log, and passes them on to the event hook and the other nodes.
 extension Monitor {
     private static let membersMs = 500
 
-    /// Without what anybody can cause. Of lines from before the start, failed logins alone are known to be such.
+    /// The recent events, except those that unprivileged clients can cause. Entries from before the start lack that flag, so failed logins
+    /// are also excluded by name.
     var incidents: [AuditLog.Event] { AuditLog.node.last.filter { !$0.isUnprivileged && $0.what != AuditLog.failedLogin } }
 
-    /// This node serves as master now.
+    /// Records that this node has begun to serve as master.
     package func record(_ change: FailoverTimer.Change, in epoch: Epoch) {
         let (what, ms) = (change.isPlanned ? Incident.switchover : Incident.failover, change.withoutWritesMs)
         context.measures[keyPath: change.isPlanned ? \NodeCounters.switchovers : \.failovers].add(microseconds: ms * 1000)
@@ -37,11 +38,11 @@ extension Monitor {
         for other in others { line(to: other).askOnce(.monitoring(copy), milliseconds: Self.tableMs) { _ in } }
     }
 
-    /// A master notes who goes and comes.
+    /// On a master, periodically records which members become unreachable or return.
     func watchMembers() {
         let dueMs = EventLoop.nowMs() + Self.membersMs
         context.loop.after(milliseconds: Self.membersMs) { [self] in
-            // It was this node that stood still: what came meanwhile is heard first.
+            // A late timer means that this node stalled. Skip the check, so that pending heartbeats are read first.
             if EventLoop.nowMs() - dueMs <= Self.membersMs / 2 { noteMembers() }
             watchMembers()
         }
@@ -57,12 +58,12 @@ extension Monitor {
                     "a member is back", ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.inThousands) s"])
             } else if met.remove(id) != nil {
                 absent[id] = EventLoop.nowMs()
-                context.log.record("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master hears nothing of it"])
+                context.log.record("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"])
             }
         }
     }
 
-    /// Of the answers to `MonitoringRequest.events`; on any thread.
+    /// Merges the responses to `MonitoringRequest.events`. It may be called on any thread.
     package nonisolated static func history(_ answers: Answers) -> JSONValueTree {
         let incidents = answers.flatMap { node, rows in
             (rows ?? []).compactMap { row -> Incident? in

@@ -7,14 +7,14 @@ import PeerProtocol
 import PeerTransport
 import Telemetry
 
-/// A node that was away for `.pause` or `.resume` goes by its master.
+/// Makes a node that missed `.pause` or `.resume` adopt its master's pause state.
 extension Monitor {
     func sendPause(to id: NodeID) {
         guard context.directory.state.pausedFor != nil, let member = others.first(where: { $0.id == id }) else { return }
         line(to: member).askOnce(.monitoring(.pause(context.id)), milliseconds: Self.tableMs) { _ in }
     }
 
-    /// To be called every few seconds.
+    /// Ends this node's pause if the master is not paused. Call this every few seconds.
     func checkPause() {
         guard context.directory.state.pausedFor != nil, let master = others.first(where: { $0.id == host.elections.leader }) else {
             return pauseDoubts = 0
@@ -22,7 +22,7 @@ extension Monitor {
         line(to: master).askOnce(.monitoring(.report), milliseconds: Self.reportMs) { [self] rows in
             let isOver = rows.flatMap { NodeReport(rows: $0) }.map { $0.isMaster && !$0.isPaused } ?? false
             pauseDoubts = isOver ? pauseDoubts + 1 : 0
-            // The first time, the pause may have been on its way there.
+            // One mismatch is not enough, because the master may not have received the pause yet.
             if pauseDoubts > 1 { _ = host.keep(pausedFor: nil) }
         }
     }

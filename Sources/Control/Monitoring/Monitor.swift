@@ -13,23 +13,23 @@ import Replication
 import SessionRuntime
 package import Telemetry
 
-/// Knows how this node is and was, and asks the others when somebody wants to know about them.
+/// Collects this node's state and history, and queries the other nodes on demand.
 @LoopActor package final class Monitor {
-    /// The rows are nil where that node gave none in time.
+    /// The rows are nil for a node that did not respond in time.
     package typealias Answers = [(node: NodeID, rows: [[String?]]?)]
 
-    /// A node that has not told how it is after this does not answer.
+    /// The timeout for a node's report.
     static let reportMs = 1000
-    /// The same for tables.
+    /// The timeout for requests that return tables.
     static let tableMs = 3000
 
     let context: NodeContext
     unowned let host: any MonitoredNode
     let command: EventCommand
-    /// Members that this master does not hear, and since when; those that it has heard at some time.
+    /// The members that this master cannot reach, and since when. `met` holds the members that it currently reaches.
     var absent: [NodeID: Int] = [:]
     var met: Set<NodeID> = []
-    /// How often in a row the master of this paused node was not paused.
+    /// The number of consecutive checks in which this node was paused and its master was not.
     var pauseDoubts = 0
     private var timeline = Timeline()
     private let startedMs = Int(WallClock.milliseconds())
@@ -62,7 +62,7 @@ package import Telemetry
 
     // MARK: This node
 
-    /// For `health`.
+    /// A message for `health`.
     package var trouble: String? { command.trouble }
 
     private func sampleLater() {
@@ -96,7 +96,7 @@ package import Telemetry
         return metrics
     }
 
-    /// `done` hears nil where it could not be done.
+    /// Answers a monitoring request. `done` receives nil if it fails.
     package func answer(_ inquiry: MonitoringRequest, of asker: String, done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void) {
         switch inquiry {
         case .report:
@@ -126,7 +126,7 @@ package import Telemetry
         ClusterSummary(name: context.settings.cluster.name, context.membership.configuration, own: host.report, others: others)
     }
 
-    /// Every member, this one among them, in the order of their numbers.
+    /// Sends a request to every member, including this node. The responses are sorted by node ID.
     package func askAll(_ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (Answers) -> Void) {
         let others = others
         var answers: Answers = []
@@ -140,7 +140,7 @@ package import Telemetry
         context.loop.after(milliseconds: Self.tableMs) { [id = context.id] in take(id, nil) }
     }
 
-    /// Each row behind its node's number; a node that does not answer has a row that says so.
+    /// Merges a table from all nodes, with the node ID as first column. A node that does not respond gets a row that says so.
     private func table(_ inquiry: MonitoringRequest, _ columns: [String]) -> SingleFlight<[[String?]]> {
         let missing: [String?] = Array(repeating: nil, count: columns.count - 1) + ["(this node does not answer)"]
         return SingleFlight(context.loop, restMs: 100) { [unowned self] done in

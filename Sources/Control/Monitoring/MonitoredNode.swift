@@ -5,17 +5,17 @@ package import Replication
 package import SessionRuntime
 package import Telemetry
 
-/// What those who look at a node ask of it.
+/// The view of a node that `Monitor` needs.
 @LoopActor package protocol MonitoredNode: AnyObject {
     var report: NodeReport { get }
-    /// Nil: it is no master.
+    /// Nil unless the node is master.
     var redundancy: Redundancy? { get }
-    /// Nil: it is no slave.
+    /// Nil unless the node is a slave.
     var journal: JournalIndex? { get }
-    /// `.verify` found nodes that differ.
+    /// Whether `.verify` found nodes whose data differs.
     var differs: Bool { get }
     var clients: ClientLoops { get }
     var elections: ElectionDriver { get }
-    /// See `MonitoringRequest.pause`; false where it could not be stored.
+    /// Stores the pause state (see `MonitoringRequest.pause`). Returns false if that fails.
     func keep(pausedFor master: NodeID?) -> Bool
 }

@@ -1,6 +1,6 @@
 package import EventLoop
 
-/// Something that takes work to find out: it is done once at a time and not too often, however many ask. Nobody gets an answer older than the question.
+/// Coalesces and rate-limits requests for an expensive value. Each caller gets a value whose computation began after its request.
 @LoopActor package final class SingleFlight<Value: Sendable> {
     package typealias Done = @LoopActor @Sendable (Value) -> Void
 
@@ -11,7 +11,7 @@ package import EventLoop
     private var isBusy = false
     private var nextMs = 0
 
-    /// - Parameter restMs: between one's end and the next.
+    /// - Parameter restMs: the minimum time between the end of one computation and the start of the next.
     init(_ loop: EventLoop, restMs: Int, _ find: @escaping @LoopActor (@escaping Done) -> Void) {
         (self.loop, self.restMs) = (loop, restMs)
         self.find = find

@@ -1,11 +1,11 @@
 import ClusterModel
 package import Consensus
 
-/// The cluster as one node finds it by asking all, and what that comes to.
+/// The reports of all reachable nodes, and the cluster health that follows from them.
 package struct ClusterSummary: Sendable {
     package enum Level: String, Sendable { case well, warning, critical }
 
-    /// A slave further behind, or a database silent for longer, is pointed out.
+    /// Replication lag and database silence are reported as problems above these thresholds.
     private static let lagMs = 750
     private static let silentMs = 750
 
@@ -14,12 +14,12 @@ package struct ClusterSummary: Sendable {
     private let own: NodeReport
     private let reports: [NodeReport]
 
-    /// - Parameter others: those that answered.
+    /// - Parameter others: the reports of the other nodes that responded.
     package init(name: String, _ configuration: Configuration, own: NodeReport, others: [NodeReport]) {
         (self.name, self.configuration, self.own, reports) = (name, configuration, own, [own] + others)
     }
 
-    /// One that was away may still think that it is: the latest epoch counts.
+    /// A node that was unreachable may still claim to be master, so the latest epoch wins.
     private var master: NodeReport? { reports.filter(\.isMaster).max { $0.epoch < $1.epoch } }
     private var ids: [Int] { Set(configuration.members.map { Int($0.id.rawValue) } + [own.id]).sorted() }
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }
@@ -47,7 +47,7 @@ package struct ClusterSummary: Sendable {
             ? (.warning, "Writes work, but not every node is well. \(explanation)") : (.well, "All is well. \(explanation)")
     }
 
-    /// What is wrong with that node, as the end of a sentence.
+    /// Returns the node's problem as a phrase that follows "node N", or nil if it has none.
     package func problem(of id: Int) -> String? {
         guard let node = report(id) else { return "does not answer" }
         if node.state == .removed { return "was removed from the cluster" }
@@ -64,8 +64,8 @@ package struct ClusterSummary: Sendable {
         return node.troubles.isEmpty ? nil : "needs attention"
     }
 
-    /// With Patroni's names where it has them.
-    /// - Parameter isForOperator: with the nodes' own sentences, in which tables, files and errors may be named.
+    /// Returns the summary as JSON, with Patroni's field names where they exist.
+    /// - Parameter isForOperator: whether to include the nodes' health messages, which may name tables, files and errors.
     package func document(isForOperator: Bool) -> JSONValueTree {
         let verdict = verdict
         return .object([

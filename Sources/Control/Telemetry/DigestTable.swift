@@ -1,4 +1,4 @@
-/// Statements that differ in their values alone, counted together. Beyond `countMax` kinds, the half that took least time is forgotten.
+/// Statistics for statements that differ only in their literals. At `countMax` digests, the half with the least total time is evicted.
 package struct DigestTable: Sendable {
     package static let countMax = 1000
     package static let columns = [
@@ -13,12 +13,12 @@ package struct DigestTable: Sendable {
 
     private var entries: [Entry] = []
     private var placeOfText: [String: Int] = [:]
-    /// Lists of other lengths make other shapes of one text.
+    /// Several shapes can map to one text, because lists of different lengths have different shapes.
     private var placeOfShape: [UInt64: Int] = [:]
 
     package init() {}
 
-    /// - Parameter text: the statement without its values; asked for when the shape is new.
+    /// - Parameter text: returns the statement without its literals. It is called only for a new shape.
     package mutating func add(_ run: StatementRun, shape: UInt64, text: () -> String) {
         if let place = placeOfShape[shape] { return entries[place].tally.add(run) }
         let text = text()
@@ -29,7 +29,7 @@ package struct DigestTable: Sendable {
         entries[place].tally.add(run)
     }
 
-    /// Nothing is forgotten by this.
+    /// Merges another table without evicting anything.
     package mutating func add(_ other: DigestTable) {
         guard !entries.isEmpty else { return self = other }
         for entry in other.entries {
@@ -52,7 +52,7 @@ package struct DigestTable: Sendable {
 
     private func heaviest(_ count: Int) -> [Entry] { Array(entries.sorted { $0.tally.durations.totalUs > $1.tally.durations.totalUs }.prefix(count)) }
 
-    /// Of `columns`, for those that took most time in all.
+    /// Returns rows of `columns` for the digests with the greatest total time.
     package func rows(most: Int) -> [[String?]] {
         heaviest(most).map { entry in
             let (tally, times) = (entry.tally, entry.tally.durations)
@@ -64,7 +64,7 @@ package struct DigestTable: Sendable {
         }
     }
 
-    /// The same on every node: FNV-1a of the text, in 16 digits.
+    /// Returns the FNV-1a hash of the text in 16 hex digits, which is the same on every node.
     package static func digest(of text: String) -> String {
         let hash = text.utf8.reduce(UInt64(0xcbf2_9ce4_8422_2325)) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
         return String(hash | 1 << 63, radix: 16)

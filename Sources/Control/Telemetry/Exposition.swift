@@ -1,6 +1,6 @@
-/// Metrics in Prometheus' text format, their names behind `ddbnode_`. Source: prometheus.io/docs/instrumenting/exposition_formats.
+/// Writes metrics in Prometheus' text format, with the prefix `ddbnode_`. Source: prometheus.io/docs/instrumenting/exposition_formats.
 package struct Exposition {
-    /// Of a histogram's buckets, those at 1, 2.5 and 5 of each decade from 100 µs to 100 s are told.
+    /// The labels of the exported histogram buckets: 1, 2.5 and 5 in each decade from 100 µs to 100 s. Other buckets have nil.
     private static let told: [String?] = LatencyHistogram.bounds.enumerated().map { index, bound in
         [0, 4, 7].contains(index % 10) && (100...100_000_000).contains(bound) ? "le=\"\(number(Double(bound) / 1e6))\"} " : nil
     }
@@ -9,12 +9,12 @@ package struct Exposition {
 
     package init() { text.reserveCapacity(32 << 10) }
 
-    /// `name="value"`; what would need an escape is left out.
+    /// Returns `name="value"`, without the characters that would need escaping.
     package static func label(_ name: String, _ value: String) -> String {
         "\(name)=\"\(String(decoding: value.utf8.filter { $0 >= 0x20 && $0 != 0x22 && $0 != 0x5c }, as: UTF8.self))\""
     }
 
-    /// - Parameter value: nil: it is not known, or not of this node's role.
+    /// - Parameter value: nil if the value is unknown or does not apply to this node's role.
     package mutating func gauge(_ name: String, _ help: String, _ value: Int?) { gauges(name, help, value.map { [("", $0)] } ?? []) }
     package mutating func flag(_ name: String, _ help: String, _ value: Bool?) { gauge(name, help, value.map { $0 ? 1 : 0 }) }
 

@@ -1,9 +1,9 @@
 package import ClusterModel
 
-/// Remembers when and how a node lost its master, so that it can tell what the change cost once it serves in that one's place.
+/// Tracks when and how a node lost its master, so that it can report the write outage if it becomes the next master.
 package struct FailoverTimer: Sendable {
     package struct Change: Equatable, Sendable {
-        /// An operator wanted it.
+        /// Whether an operator requested the change.
         package let isPlanned: Bool
         package let former: NodeID
         package let cause: String
@@ -15,30 +15,30 @@ package struct FailoverTimer: Sendable {
     private var ending: (sinceMs: Int, cause: String)?
     private var handover: (toldMs: Int, waitedMs: Int, trouble: String?)?
 
-    /// - Parameter timeoutMs: a master that is silent for so long is missed.
+    /// - Parameter timeoutMs: the silence after which a master counts as lost.
     package init(timeoutMs: Int) { self.timeoutMs = timeoutMs }
 
     package mutating func heard(_ master: NodeID, nowMs: Int) {
-        // A master that hands over is heard a moment longer.
+        // A master that is handing over keeps sending for a moment.
         if let told = handover?.toldMs, master != last?.master || nowMs - told > timeoutMs { handover = nil }
         (last, ending) = ((master, nowMs), nil)
     }
 
-    /// Its link was closed.
+    /// Records that the link to the master was closed.
     package mutating func gone(_ master: NodeID, nowMs: Int) {
         guard let last, last.master == master, ending == nil, nowMs - last.heardMs < timeoutMs else { return }
         ending = (nowMs, "closed its connection: its process or database ended, or it stepped down")
     }
 
-    /// This node was the master.
+    /// Records that this node stepped down as master.
     package mutating func steppedDown(_ own: NodeID, nowMs: Int) { (last, ending, handover) = ((own, nowMs), (nowMs, "had stepped down"), nil) }
 
     /// - Parameters:
-    ///   - waitedMs: for so long writes have waited there already.
-    ///   - trouble: why it can't go on; nil: an operator asked for it.
+    ///   - waitedMs: how long writes have already waited on the old master.
+    ///   - trouble: the reason why the old master cannot continue, or nil if an operator requested the handover.
     package mutating func handedOver(waitedMs: Int, trouble: String?, nowMs: Int) { handover = (nowMs, waitedMs, trouble) }
 
-    /// Nil where no master was heard since the start.
+    /// Returns nil if this node has not heard from a master since its start.
     package func change(nowMs: Int) -> Change? {
         guard let last else { return nil }
         let handed = handover.map { ($0.toldMs - $0.waitedMs, $0.trouble.map { "handed over: \($0)" } ?? "handed over, as an operator asked") }

@@ -1,13 +1,13 @@
 import ClusterModel
 
-/// Something that a node has on record.
+/// An event from a node's audit log.
 package struct Incident: Hashable, Sendable {
     package static let failover = "failover"
     package static let switchover = "switchover"
     package static let takenBack = "what this node's log had beyond the cluster's is cut off"
-    /// Every node is told of these: the one where they happened may be the next to fail.
+    /// The events that are copied to every node, because the node that recorded them may be the next to fail.
     package static let shared = [failover, switchover, takenBack]
-    /// The detail that marks such a copy, with the node that it came from.
+    /// The detail key that marks a copied event. Its value is the node that recorded the event.
     package static let origin = "told_by"
 
     package let time: String
@@ -21,7 +21,7 @@ package struct Incident: Hashable, Sendable {
         (self.time, self.what, self.details) = (time, what, details)
     }
 
-    /// In one sentence.
+    /// A one-sentence description.
     package var summary: String {
         details["summary"] ?? what + (details.isEmpty ? "" : " (" + sortedDetails.map { "\($0): \($1)" }.joined(separator: ", ") + ")")
     }
@@ -37,7 +37,8 @@ package struct Incident: Hashable, Sendable {
         ])
     }
 
-    /// What several nodes have on record, each once, the oldest first. A change of master is told with what was taken back for it.
+    /// Merges several nodes' events, oldest first and without duplicates. The summary of a change of master includes the rollbacks it
+    /// caused.
     package static func history(_ incidents: [Incident]) -> JSONValueTree {
         var seen: Set<Incident> = []
         let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
@@ -48,7 +49,7 @@ package struct Incident: Hashable, Sendable {
 
     private var epoch: UInt64 { details["epoch"].flatMap { UInt64($0) } ?? 0 }
 
-    /// The first change of master after what was taken back was written: there may have been more before its node came back.
+    /// Returns the first change of master after the rolled-back writes. More changes may have followed before their node returned.
     private func cause(among changes: [Incident]) -> Incident? {
         guard let written = details["last"].flatMap({ GTID($0) })?.epoch.rawValue else { return changes.first { $0.epoch == epoch } }
         return changes.filter { $0.epoch > written && $0.epoch <= epoch }.min { $0.epoch < $1.epoch }

@@ -1,6 +1,6 @@
 import TextProtocol
 
-/// JSON that is to be written. Members keep their order; nil is null.
+/// A JSON value for output. Object members keep their order, and nil is encoded as null.
 package enum JSONValueTree: Sendable {
     case text(String?)
     case number(Int?)

@@ -1,6 +1,6 @@
-/// A histogram of times, from 10 µs to 1000 s in ten steps a decade: a quantile is off by 30 % at most.
+/// A histogram of durations from 10 µs to 1000 s, with ten buckets per decade. The error of a quantile is at most 30 %.
 package struct LatencyHistogram: Equatable, Sendable {
-    /// Where each bucket ends, in microseconds; one more takes the rest.
+    /// The upper bound of each bucket, in microseconds. One extra bucket counts larger values.
     static let bounds: [Int] = {
         let decades: [Int] = [1, 10, 100, 1000, 10_000, 100_000, 1_000_000, 10_000_000]
         let steps: [Int] = [10, 13, 16, 20, 25, 32, 40, 50, 63, 80]
@@ -23,7 +23,7 @@ package struct LatencyHistogram: Equatable, Sendable {
 
     package mutating func add(_ other: LatencyHistogram) { add(other, times: 1) }
 
-    /// What was added since this was `earlier`.
+    /// Returns the samples that were added after the copy `earlier` was taken.
     package func since(_ earlier: LatencyHistogram) -> LatencyHistogram {
         var rest = self
         rest.add(earlier, times: -1)
@@ -38,7 +38,7 @@ package struct LatencyHistogram: Equatable, Sendable {
         longestUs = max(longestUs, other.longestUs)
     }
 
-    /// That so many of a hundred took at most, in microseconds; nil where there are none.
+    /// Returns the percentile in microseconds, or nil if there are no samples.
     package func percentile(_ percent: Int) -> Int? {
         guard count > 0 else { return nil }
         var left = (count * percent + 99) / 100
@@ -51,6 +51,6 @@ package struct LatencyHistogram: Equatable, Sendable {
 }
 
 extension Int {
-    /// 1234 as `1.234`: microseconds as milliseconds, milliseconds as seconds.
+    /// The value divided by 1000, such as `1.234` for 1234. It converts microseconds to milliseconds, or milliseconds to seconds.
     package var inThousands: String { "\(Double(self) / 1000)" }
 }

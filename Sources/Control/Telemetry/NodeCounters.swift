@@ -1,11 +1,11 @@
-/// What a node's own work has taken since its start.
+/// The node's counters and latencies since its start.
 package struct NodeCounters: Sendable {
-    /// From a group of commits on the master's disk until enough nodes have it.
+    /// The time from a commit group reaching the master's disk until a quorum has it.
     package var commitWaits = LatencyHistogram()
-    /// Of a slave's journal.
+    /// The fsync latency of a slave's journal.
     package var syncs = LatencyHistogram()
     package var lags = LatencyHistogram()
-    /// Times without writes that ended with this node as master.
+    /// The durations of write outages that ended with this node as master.
     package var failovers = LatencyHistogram()
     package var switchovers = LatencyHistogram()
     /// Milliseconds since 1970.
@@ -19,12 +19,12 @@ package struct NodeCounters: Sendable {
     package init() {}
 }
 
-/// What one event loop has done since the start.
+/// The counters of one event loop since the start.
 package struct LoopCounters: Sendable {
-    /// By `StatementGroup`.
+    /// Indexed by `StatementGroup`.
     package var statements = StatementGroup.allCases.map { _ in StatementCounters() }
     package var slow = 0
-    /// How late its timer came, once a second.
+    /// The lateness of the loop's timer, sampled once a second.
     package var delays = LatencyHistogram()
 
     package init() {}

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// How one node is, by its own word.
+/// A node's report of its own state.
 package struct NodeReport: Equatable, Sendable {
     package var id = 0
     package var epoch = 0
@@ -9,31 +9,31 @@ package struct NodeReport: Equatable, Sendable {
     package var state = MemberState.starting
     package var health = ""
     package var applied = ""
-    /// Where drivers and browsers connect; empty: nowhere.
+    /// The addresses for MySQL and HTTP clients. Each is empty if the node has no such listener.
     package var mysql = ""
     package var http = ""
-    /// What an operator should look at besides its state, as sentences.
+    /// Problems that `state` does not show, as sentences.
     package var troubles = ""
-    /// Long work under way, in words.
+    /// A description of the long-running operations in progress.
     package var progress = ""
-    /// Its database answers, and has room.
+    /// Whether the database responds and has disk space.
     package var isDatabaseWell = false
-    /// It answers reads; a witness: it is ready to vote.
+    /// Whether the node serves reads or, on a witness, is ready to vote.
     package var isServing = false
     package var takesWrites = false
     package var hearsMaster = false
-    /// Commits wait for a quorum that it counts for.
+    /// Whether the node counts toward the quorum that commits wait for.
     package var isSynchronous = false
     package var isPaused = false
     package var clients = 0
-    /// Changes whenever something is put on record.
+    /// Changes whenever an event is recorded.
     package var lastEvent = ""
-    /// Nil: it is no slave, or does not know.
+    /// Nil if the node is not a slave, or its lag is unknown.
     package var lagMs: Int?
     package var lagBytes: Int?
-    /// How long its database has left a question unanswered.
+    /// How long the database has left a health check unanswered.
     package var silentMs = 0
-    /// A master's word: see `Redundancy`.
+    /// On a master, the number of further node failures that writes would survive. See `Redundancy`.
     package var tolerated: Int?
     package var failsOver = false
 
@@ -42,7 +42,7 @@ package struct NodeReport: Equatable, Sendable {
     package var isMaster: Bool { role == .master }
     package var isWitness: Bool { role == .witness }
 
-    /// What a probe is told besides its status, by Patroni's names.
+    /// The response body for a probe, with Patroni's field names.
     package var document: JSONValueTree {
         .object([
             ("name", .text("\(id)")), ("role", .text(isMaster ? "primary" : isWitness ? "witness" : "replica")),
@@ -53,7 +53,7 @@ package struct NodeReport: Equatable, Sendable {
     }
 }
 
-/// Between nodes: a row for each type of value. Later versions append to the rows.
+/// The wire format has one row for each type of value. Later versions append to the rows.
 extension NodeReport {
     private var roleName: String {
         get { role?.rawValue ?? "" }

@@ -1,6 +1,6 @@
 import ClusterModel
 
-/// What a load balancer asks a node, by Patroni's names and meanings. Source: Patroni's "REST API", health check endpoints.
+/// A load balancer's health check, with Patroni's names and semantics. Source: Patroni's "REST API", health check endpoints.
 package enum Probe: Sendable {
     case primary, leader, replica, readOnly, synchronous, readOnlySynchronous, asynchronous, liveness, readiness, health
 
@@ -21,8 +21,8 @@ package enum Probe: Sendable {
     }
 
     /// - Parameters:
-    ///   - lag: what a slave may be behind; nil: anything.
-    ///   - replicationState: the state that a slave must be in; nil: any.
+    ///   - lag: the greatest lag that a slave may have, or nil for no limit.
+    ///   - replicationState: the state that a slave must be in, or nil for any.
     package func passes(_ node: NodeReport, lag: LagLimit? = nil, replicationState: String? = nil) -> Bool {
         let isMaster = node.isMaster && node.isServing
         // As in Patroni, a slave streams while it receives the log, whether or not it has applied all of it.
@@ -57,7 +57,7 @@ extension Probe {
     }
 }
 
-/// How far a slave may be behind. One that does not know is too far.
+/// The greatest lag that a slave may have. An unknown lag exceeds every limit.
 package enum LagLimit: Equatable, Sendable {
     case bytes(Int)
     case milliseconds(Int)
@@ -65,7 +65,7 @@ package enum LagLimit: Equatable, Sendable {
     private static let sizes = ["": 1, "b": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40]
     private static let times = ["ms": 1, "s": 1000, "min": 60_000]
 
-    /// `1048576`, `16MB`, `500ms`, `1.5s`.
+    /// Parses a size or a duration, such as `1048576`, `16MB`, `500ms` or `1.5s`.
     package init?(_ text: String) {
         let digits = text.prefix { "0123456789.".contains($0) }
         let unit = text[digits.endIndex...].drop { $0 == " " }.lowercased()

@@ -1,7 +1,7 @@
-/// What statements are counted by in metrics.
+/// The classes by which metrics count statements.
 package enum StatementGroup: Int, CaseIterable, Sendable {
     case read, write, transaction, definition, session, administration
-    /// The gate could not read it, or it was refused before that.
+    /// The statement gate could not classify the statement, or it was refused earlier.
     case unknown
 
     package var word: String {
@@ -17,19 +17,19 @@ package enum StatementGroup: Int, CaseIterable, Sendable {
     }
 }
 
-/// What came of one statement, from its turn to its reply's end.
+/// The measurements of one statement, from the start of its processing to the end of its reply.
 package struct StatementRun: Sendable {
     package var microseconds = 0
-    /// Given back, or changed.
+    /// The rows returned or changed.
     package var rows = 0
     package var hasFailed = false
-    /// A slave had the master run it.
+    /// Whether a slave forwarded the statement to the master.
     package var isForwarded = false
 
     package init() {}
 }
 
-/// What came of many.
+/// The totals of many statements.
 package struct StatementCounters: Sendable {
     package private(set) var durations = LatencyHistogram()
     package private(set) var errors = 0

@@ -1,4 +1,4 @@
-/// A node's last hour, for plots.
+/// The samples of a node's last hour, for the dashboard's charts.
 package struct Timeline: Sendable {
     package static let everyMs = 2000
     private static let samplesMax = 3_600_000 / everyMs
@@ -9,8 +9,8 @@ package struct Timeline: Sendable {
     package init() {}
 
     /// - Parameters:
-    ///   - statements: all since the start.
-    ///   - sequence: of the last transaction that is applied; nil: the node does not serve.
+    ///   - statements: the totals since the start.
+    ///   - sequence: the sequence number of the last applied transaction, or nil if the node is not serving.
     package mutating func add(_ statements: StatementCounters, sequence: UInt64?, lagMs: Int?, nowMs: Int, wallMs: Int) {
         defer { before = (nowMs, statements, sequence) }
         guard let before, before.nowMs < nowMs else { return }
@@ -20,7 +20,7 @@ package struct Timeline: Sendable {
         samples.append((wallMs, [nowMs - before.nowMs, times.count, commits, times.percentile(99), lagMs]))
     }
 
-    /// Each: when, in milliseconds since 1970; of how many milliseconds; statements; transactions; p99 in microseconds; lag in milliseconds.
+    /// Returns a row per sample: Unix time (ms), interval (ms), statements, transactions, p99 latency (µs) and lag (ms).
     package func rows(afterMs: Int) -> [[String?]] {
         samples.reversed().prefix { $0.atMs > afterMs }.reversed().map { ([$0.atMs] + $0.values).map { $0.map { String($0) } } }
     }

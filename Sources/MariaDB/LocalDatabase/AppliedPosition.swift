@@ -2,9 +2,9 @@ package import ClusterModel
 package import EventLoop
 import Synchronization
 
-/// What this node's database has executed, as last seen, and who waits for more: known to every loop.
+/// The last known position that this node's database has applied, and the waiters for later positions. All loops share it.
 package final class AppliedPosition: Sendable {
-    /// Somebody who waits, until the wait is over or cancelled.
+    /// A handle for cancelling a wait.
     package final class Wait {
         fileprivate let number: UInt64
         fileprivate let loop: EventLoop
@@ -26,16 +26,16 @@ package final class AppliedPosition: Sendable {
     private struct State {
         var value = Position.start
         var limit: Position?
-        /// The limit was here, or the binlog, when the database was last looked at.
+        /// The smaller of the limit and the database's position at the last poll.
         var released = Position.start
         var term = 0
         var waiters: [Waiter] = []
         var lastNumber: UInt64 = 0
         var wanted: (@Sendable () -> Void)?
-        /// Positions of clients' commits and when they came, for the lag of slaves: not every one.
+        /// A sample of clients' commits and their times, for estimating the lag of slaves.
         var commits: [(position: Position, atMs: Int)] = []
 
-        /// Gives those whose wait is over by that.
+        /// Advances to `position`, and returns the waiters that it satisfies.
         mutating func show(_ position: Position) -> [Waiter] {
             guard value < position else { return [] }
             value = position
@@ -55,13 +55,13 @@ package final class AppliedPosition: Sendable {
 
     package var value: Position { state.withLock(\.value) }
 
-    /// What enough nodes hold: the database's commits beyond this wait, though its binlog has them; nil: they wait for nobody.
+    /// The position that a quorum holds. Later commits are in the binlog, but still wait. Nil if commits wait for no other node.
     package var limit: Position? {
         get { state.withLock(\.limit) }
         set { state.withLock { $0.limit = newValue } }
     }
 
-    /// Commits beyond what is known now wait from here on; gives that.
+    /// Sets the limit to the current position, and returns it.
     package func beginLimit() -> Position {
         state.withLock { state in
             state.limit = state.value
@@ -69,19 +69,19 @@ package final class AppliedPosition: Sendable {
         }
     }
 
-    /// Grows when the database may come back with less: what was seen before counts no more.
+    /// Increases whenever the database may restart at an earlier position, which invalidates earlier observations.
     package var term: Int { state.withLock(\.term) }
 
     package var hasWaiters: Bool { state.withLock { !$0.waiters.isEmpty } }
 
-    /// `body` is called, by any thread, when somebody waits for more than is applied: look often.
+    /// Sets the callback that requests faster polling. It is called, on any thread, when a wait for an unapplied position begins.
     package func listen(_ body: @escaping @Sendable () -> Void) { state.withLock { $0.wanted = body } }
 
-    /// The database was seen at `position`; it never goes back.
+    /// Records a polled position of the database. The value never decreases.
     package func advanced(to position: Position) {
         let reached = state.withLock { state -> [Waiter] in
             guard let limit = state.limit else { return state.show(position) }
-            // A commit that is let go takes a moment until it is seen: one look later it is.
+            // A released commit takes a moment to become visible, so it counts as applied one poll later.
             let reached = state.show(state.released)
             state.released = min(position, limit)
             return reached
@@ -89,7 +89,7 @@ package final class AppliedPosition: Sendable {
         for waiter in reached { waiter.reached.call() }
     }
 
-    /// The database may come back with less.
+    /// Resets the position and begins a new term, because the database may restart at an earlier position.
     package func startOver() {
         state.withLock {
             ($0.value, $0.released, $0.limit, $0.commits) = (.start, .start, nil, [])
@@ -97,7 +97,8 @@ package final class AppliedPosition: Sendable {
         }
     }
 
-    /// The database has told its client that this is committed; `term`: as it was when that was taken for the master's.
+    /// Records a commit that the database acknowledged to a client. It is ignored unless `term`, in which the write was sent, is still
+    /// current.
     package func committed(_ position: Position, term: Int, nowMs: Int) {
         let reached = state.withLock { state -> [Waiter] in
             guard state.term == term else { return [] }
@@ -109,7 +110,7 @@ package final class AppliedPosition: Sendable {
         for waiter in reached { waiter.reached.call() }
     }
 
-    /// Commits since this was asked for last, and when they came by the loop's clock.
+    /// Returns and clears the sampled commits, with their times on the loop's clock.
     package func takeCommits() -> [(position: Position, atMs: Int)] {
         state.withLock { state in
             defer { state.commits = [] }
@@ -117,7 +118,8 @@ package final class AppliedPosition: Sendable {
         }
     }
 
-    /// Calls `done` once on `loop`: true when `position` is applied, false when it is not after so long. Never before this returns, unless it is applied.
+    /// Calls `done` once on `loop`, with true when `position` is applied or false on timeout. The call is synchronous only if the position
+    /// is already applied.
     package func wait(for position: Position, milliseconds: Int, on loop: EventLoop, done: @escaping (Bool) -> Void) -> Wait? {
         if position <= value {
             done(true)
@@ -140,7 +142,7 @@ package final class AppliedPosition: Sendable {
             end(false)
         }
         let (isThere, wanted) = state.withLock { state in
-            // It may have come meanwhile.
+            // The position may have been reached meanwhile.
             let isThere = position <= state.value
             if !isThere { state.waiters.append(Waiter(number: number, position: position, reached: reached)) }
             return (isThere, state.wanted)
@@ -151,7 +153,7 @@ package final class AppliedPosition: Sendable {
 
     private func forget(_ number: UInt64) { state.withLock { $0.waiters.removeAll { $0.number == number } } }
 
-    /// `done` is not called any more.
+    /// Cancels a wait without calling its `done`.
     package func cancel(_ wait: Wait?) {
         guard let wait, !wait.isOver else { return }
         wait.isOver = true

@@ -11,24 +11,24 @@ package import NodeLogging
 import StatementGate
 import TLS
 
-/// The database under the node: a private one that it runs, or an external one that it was given.
+/// The node's MariaDB server: either a private one that the node runs, or an external one that it connects to.
 @LoopActor package final class DatabaseServer {
     package enum Event {
-        /// It takes connections.
+        /// The server accepts connections.
         case up(version: String)
         case down(String)
-        /// It will not come up by itself.
+        /// The server cannot start without intervention.
         case failed(String)
-        /// No server runs, and none is started before somebody says how.
+        /// No server is running, and none starts until `start` is called.
         case halted
         case stopped
     }
 
-    /// How a private server is started.
+    /// The parameters for starting a private server.
     package struct ServerStart: Equatable {
         package var role: Role
         package var serverID: UInt32
-        /// What waits for other nodes is taken back.
+        /// Whether crash recovery rolls back the commits that were waiting for a quorum.
         package var rollsBack = false
 
         package init(role: Role, serverID: UInt32, rollsBack: Bool = false) {
@@ -41,14 +41,15 @@ import TLS
     private static let externalRetryMs = 1000
     private static let patienceMs = 1500
     private static let startTellsMs = 5000
-    /// Of a private database, besides the clients': a binlog reader for each of 256 links, the node's own, and those that are only just being closed.
+    /// The connections reserved on a private server: a binlog reader for each of 256 links, the node's own, and those that are still
+    /// closing.
     private static let ownConnections = 384
-    /// Each loop that serves clients looks things up by one, and ends statements by another.
+    /// Each client loop has one connection for lookups and one for killing statements.
     private static let ownConnectionsOfLoop = 2
-    /// The most the server takes, in seconds: when an idle connection ends is for the node to say.
+    /// The largest `wait_timeout` that the server accepts, in seconds. The node itself decides when to close idle connections.
     package static let waitTimeoutS = 31_536_000
 
-    /// What is to be done while no server runs.
+    /// Work on the server's files that must run while the server is stopped.
     private struct Replacement {
         let work: @Sendable () throws -> Void
         let done: @LoopActor @Sendable ((any Error)?) -> Void
@@ -63,10 +64,10 @@ import TLS
     private var watch: MariaDBConnection?
     private var opening: ConnectAttempt?
     private var isStopped = false
-    /// Of a server that does not take connections yet.
+    /// The process ID of a server that does not accept connections yet.
     private var startingPID: Int32?
     package private(set) var crashes = 0
-    /// The private server did not shut down cleanly before its last start.
+    /// Whether the private server's last start followed an unclean shutdown.
     package private(set) var startedAfterCrash = false
     /// mariadbd removes this file when it shuts down cleanly.
     private let pidFile: String
@@ -78,9 +79,9 @@ import TLS
     private let grantingAccount: DatabaseAccount
     private let tls: DatabaseTLS?
     package private(set) var endpoint: DatabaseEndpoint?
-    /// What the private server was started for.
+    /// The `max_connections` that the private server was started with.
     package private(set) var connectionsMax = 0
-    /// As the private server made them at its start.
+    /// The accounts that the private server created at its start.
     private var madeAccounts: [ServerAccount] = []
     private let log: NodeLog
 
@@ -119,7 +120,7 @@ import TLS
         options.program = settings.database.program
         options.installProgram = settings.database.installProgram
         options.extra = settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
-        // After the operator's, so that it wins.
+        // This follows the operator's options, so that it overrides them.
         options.extra.append(ServerSetting(name: "init-slave", value: SessionVariables.forAppliers))
         let loops = settings.clientLoops(cores: Int(ddb_core_count()))
         options.connectionsMax = settings.pool.connectionsMax + Self.ownConnections + Self.ownConnectionsOfLoop * loops
@@ -134,7 +135,7 @@ import TLS
         }
     }
 
-    /// What makes the node's accounts again as they were at the private server's start; see `AccountScript`.
+    /// Returns the statements that restore the node's accounts to their state at the server's start. See `AccountScript`.
     func accountStatements(replacing: Bool) -> [String] { (try? AccountScript.statements(for: madeAccounts, replacing: replacing)) ?? [] }
 
     private func accounts(files: Bool) -> [ServerAccount] {
@@ -156,8 +157,8 @@ import TLS
         server?.start()
     }
 
-    /// The private server ends, and is not started before `start` says how; ends in `halted`. `killing`: at once, so that nothing is let through that
-    /// waits for other nodes.
+    /// Stops the private server until the next `start`, and then reports `halted`. `killing` stops it immediately, so that no commit that
+    /// waits for a quorum can complete.
     package func halt(killing: Bool) {
         serverStart = nil
         guard let server else { return event(.halted) }
@@ -165,20 +166,20 @@ import TLS
         server.stop(killing: killing)
     }
 
-    /// From now on its end is not followed by another start: see `halt`.
+    /// Disables the automatic restart of the running server. See `halt`.
     package func neverRestart() { server?.neverRestart() }
 
-    /// The server lets the node tell where a client is, and matches accounts by that; else all clients count as the node.
+    /// Whether the server accepts PROXY headers, and so matches accounts by the client's address. Otherwise it sees the node's address.
     package private(set) lazy var acceptsProxyHeaders = settings.mode == .private
 
-    /// - Parameter networks: an external server's `proxy_protocol_networks`: who may tell; `localhost` is whoever comes by its socket.
+    /// - Parameter networks: an external server's `proxy_protocol_networks`, in which `localhost` means its Unix socket.
     package func setProxyNetworks(_ networks: String) {
         let listed = networks.split { $0 == "," || $0 == " " }
         let names: Set<Substring> = settings.socket != nil ? ["*", "localhost"] : settings.host == "127.0.0.1" ? ["*", "127.0.0.1"] : ["*"]
         acceptsProxyHeaders = listed.contains(where: names.contains)
     }
 
-    /// As an account that wants TLS reaches it.
+    /// Creates the TLS transport for accounts that require TLS.
     private var secure: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)? {
         guard let tls else { return nil }
         return { (client: NegotiatedTLS) throws(TransportError) -> any Transport in try tls.transport(like: client) }
@@ -194,7 +195,7 @@ import TLS
         idle_write_transaction_timeout=0, enforce_storage_engine=NULL, query_cache_type=OFF
         """
 
-    /// The node's own connections.
+    /// The target of the node's own connections.
     package var administrator: DatabaseTarget? {
         endpoint.map {
             DatabaseTarget(
@@ -203,7 +204,7 @@ import TLS
         }
     }
 
-    /// Clients' connections; `setup` makes their sessions what the node expects.
+    /// Returns the target of clients' connections. The `setup` statements initialize each session.
     package func client(setup: [String], multiStatements: Bool) -> DatabaseTarget? {
         endpoint.map {
             var target = DatabaseTarget(endpoint: $0, account: clientAccount, setup: setup, multiStatements: multiStatements)
@@ -214,7 +215,7 @@ import TLS
     }
 
     package var administratorLogin: DatabaseAccount { administratorAccount }
-    /// Runs what the gate found to be one statement about accounts.
+    /// The account that runs statements which the gate has classified as a single account management statement.
     package var grantingLogin: DatabaseAccount { grantingAccount }
 
     // MARK: Private
@@ -241,7 +242,7 @@ import TLS
                 ])
             crashes += 1
             startedAfterCrash = true
-            // What the server logs may hold SQL.
+            // The server's log lines are left out, because they may contain SQL.
             AuditLog.node.add("database died", [("how", exit.explanation)])
             self.event(.down("it \(exit.explanation)" + (exit.restartInMs == nil ? "" : "; it is started again")))
         case .failed(let problem):
@@ -255,19 +256,20 @@ import TLS
         }
     }
 
-    /// A recovery may take long, and is not to pass for a node that hangs.
+    /// Logs periodically during a slow start, so that a long crash recovery is not mistaken for a hung node.
     private func logSlowStart(_ pid: Int32) {
         startingPID = pid
         loop.after(milliseconds: Self.startTellsMs) { [weak self] in
             guard let self, self.startingPID == pid, !self.isStopped else { return }
-            self.log.warning("the database is still starting; mariadb.log in the data folder tells what it does", ["pid": "\(pid)"])
+            self.log.warning("the database is still starting; see mariadb.log in the data directory", ["pid": "\(pid)"])
             self.logSlowStart(pid)
         }
     }
 
     // MARK: Replacing
 
-    /// Stops the private server, does `work` where it may wait, and starts a server on what is there then; `done` hears what went wrong.
+    /// Stops the private server, runs `work` on a queue where it may block, and starts the server again. `done` receives any error from
+    /// `work`.
     package func replaceFiles(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
         guard !isStopped, replacement == nil else { return }
         let new = Replacement(work: work, done: done)
@@ -278,7 +280,7 @@ import TLS
     }
 
     private func replace(_ replacement: Replacement) {
-        // Gone before the next one takes its lock.
+        // Release the old server before the next one takes its lock.
         server = nil
         Self.replacing.async {
             var problem: (any Error)?
@@ -325,7 +327,7 @@ import TLS
         }
     }
 
-    /// Lets go of the external server and connects to it again.
+    /// Closes the connection to the external server and reconnects.
     package func reconnect(_ why: String) {
         guard !isStopped, watch != nil else { return }
         watch?.lostWhileIdle = nil
@@ -343,13 +345,13 @@ import TLS
 
     // MARK: Stopping
 
-    /// Ends in `.stopped`. `killing` as in `halt`.
+    /// Stops the server for good, and then reports `stopped`. `killing` has the same meaning as in `halt`.
     package func stop(killing: Bool = false) {
         isStopped = true
         opening?.cancel()
         watch?.close()
         watch = nil
-        // Between two servers it ends when the work is done.
+        // During a replacement, `stopped` is reported when the work is done.
         if let server { server.stop(killing: killing) } else if replacement == nil { event(.stopped) }
     }
 }

@@ -2,8 +2,8 @@ import MariaDBConnector
 import MariaDBServer
 import StatementGate
 
-/// The accounts that a node has in its private database, and what they may. The gate is the first wall; what these rights don't give, no detour reaches:
-/// dynamic SQL, routines and views of clients run with the rights of their account and no more.
+/// The node's accounts in a private database. Their privileges are a second line of defense after the statement gate: clients' dynamic SQL,
+/// routines and views run with the privileges of their account and no more.
 enum NodeAccounts {
     package static func all(administrator: DatabaseAccount, client: DatabaseAccount, granting: DatabaseAccount, files: Bool) -> [ServerAccount] {
         [
@@ -14,10 +14,10 @@ enum NodeAccounts {
         ]
     }
 
-    /// Clients' statements. Of a database that has an entry of its own, that one counts, and the pattern does not.
+    /// The privileges for clients' statements. A grant on a specific database overrides the `%` pattern.
     ///
-    /// Not RELOAD, which is enough for RESET MASTER; not SET USER, with which a routine could run as anybody; not CREATE USER or GRANT OPTION; not
-    /// CONNECTION ADMIN: connections of the same account can be killed without; no writes in `mysql`, where all of these could be had.
+    /// These are withheld: RELOAD, which allows RESET MASTER; SET USER, which lets a routine run as any account; CREATE USER; GRANT OPTION;
+    /// CONNECTION ADMIN, which is not needed to kill the same account's connections; and writes to `mysql`, which could grant all of them.
     private static let clients = [
         "PROCESS, SHOW DATABASES, BINLOG MONITOR, SLAVE MONITOR, REPLICATION SLAVE ON *.*",
         """
@@ -30,7 +30,7 @@ enum NodeAccounts {
     /// From MariaDB 11.3 on, `GRANT ALL` on a database includes this privilege.
     private static let showCreateRoutine = " /*M!110301 , SHOW CREATE ROUTINE */"
 
-    /// Statements about accounts: what clients may hand on.
+    /// The privileges for account management statements, which limit what clients can grant.
     private static let granted = [
         """
         SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, \

@@ -2,7 +2,7 @@ package import ClusterModel
 package import EventLoop
 import MariaDBConnector
 
-/// Asks the database how far it is: often while somebody waits or it is behind, seldom else.
+/// Polls the database's position: often while a client waits or the database lags, and rarely otherwise.
 @LoopActor package final class PositionPoll {
     private static let waitedForMs = 2
     private static let behindMs = 20
@@ -15,13 +15,13 @@ import MariaDBConnector
     private var timer: TimerID?
     private var isAsking = false
     private var isStopped = true
-    /// The next look is far off.
+    /// Whether the next poll is scheduled at the idle interval.
     private var isResting = false
 
-    /// Where the database is going, if that is known: until it is there it is looked at often.
+    /// Returns the position that the database should reach, if known. Polling is frequent until it does.
     package var goal: @LoopActor () -> Position = { .start }
 
-    /// The database got further.
+    /// Called when the position advances.
     package var moved: (@LoopActor () -> Void)?
 
     /// A master polls the end of its binlog, and a slave what it has applied.
@@ -31,7 +31,7 @@ import MariaDBConnector
         listen()
     }
 
-    /// Hears from now on, in place of any other, when somebody waits.
+    /// Registers this poller, replacing any other, to be notified when a wait begins.
     package func listen() { applied.listen { [weak self] in LoopActor.post { self?.hurry() } } }
 
     package func start() {
@@ -46,14 +46,14 @@ import MariaDBConnector
         timer = nil
     }
 
-    /// Looks now rather than at the next turn.
+    /// Polls now instead of at the next interval.
     private func hurry() {
         guard !isStopped, !isAsking else { return }
         loop.cancel(timer)
         ask()
     }
 
-    /// The goal moved.
+    /// Call this when `goal` has advanced.
     package func goalMoved() {
         guard isResting, !isAsking, !isStopped else { return }
         loop.cancel(timer)
@@ -66,7 +66,7 @@ import MariaDBConnector
         control.query(sql) { [weak self] result in
             guard let self else { return }
             self.isAsking = false
-            // Asked before the stop, it may tell of a database that was changed since.
+            // The result of a query from before `stop` may be stale, because the database may have been changed since.
             guard !self.isStopped else { return }
             if case .success(let found) = result, let text = found.first, let position = Position(list: text) {
                 let before = self.applied.value

@@ -2,17 +2,18 @@
 package struct NodeStatus: Hashable, Sendable {
     package var id: NodeID
     package var role: NodeKind
-    /// Where its clients reach it.
+    /// The address that clients connect to.
     package var address: String
     package var state: MemberState
     package var received: Position
     package var applied: Position
-    /// How far its applied state is behind the master's clock; nil when not known.
+    /// How far the node's applied state is behind the master's clock, or nil if that is unknown.
     package var lagMs: Int?
-    /// Since it was last heard, 0 for the node that tells; nil where it was not heard since the master started.
+    /// The time since the node was last heard from. It is 0 for the reporting node, and nil if there was no contact since the master
+    /// started.
     package var lastSeenMs: Int?
 
-    /// With a slave further behind not all is well; the example's alert fires from there, too.
+    /// A greater lag is a health problem. The example Prometheus alert has the same threshold.
     package static let lagMsMax = 10_000
 
     /// A sentence if the node is not in a working state, or far behind.

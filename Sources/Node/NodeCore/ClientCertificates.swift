@@ -5,28 +5,28 @@ package import NodeConfig
 import SystemIO
 package import TLS
 
-/// How clients are let in by TLS, as the settings name it: with the operator's certificate, or the node's own.
+/// Loads the TLS configuration for clients, with the operator's certificate or one that the node generates.
 package enum ClientCertificates {
-    /// What can't be used, why, and what to do.
+    /// A configuration error, with its cause and remedy.
     package struct Problem: Error, CustomStringConvertible {
         package let description: String
     }
 
-    /// Below that an operator hears of it.
+    /// The node warns when its certificate expires within this time.
     package static let warningSeconds = 30 * 86400
     private static let bytesMax = 1 << 20
     private static let madeCertificate = "certificate.pem"
     private static let madeKey = "certificate.key"
 
-    /// Nil: they get none.
+    /// Returns nil if TLS for clients is off.
     /// - Parameters:
-    ///   - folder: the node's, which keeps its own certificate.
-    ///   - address: where others are told to connect.
+    ///   - folder: the data directory, which stores the generated certificate.
+    ///   - address: the node's advertised address.
     package static func load(_ settings: TLSSettings, in folder: String, address: String) throws(Problem) -> ClientTLS? {
         guard settings.clients != .off else { return nil }
         let identity: TLSIdentity
         if let certificate = settings.certificate, let key = settings.key {
-            guard !isOpenToAll(key) else { throw Problem(description: "tls.key: everybody may read \(key): chmod 640 it, and make a new one") }
+            guard !isOpenToAll(key) else { throw Problem(description: "tls.key: all users can read \(key): chmod 640 it, and make a new one") }
             identity = TLSIdentity(key: try read(key, "tls.key"), certificates: try read(certificate, "tls.certificate"))
         } else {
             identity = try own(in: folder, address)
@@ -54,7 +54,7 @@ package enum ClientCertificates {
         return stat(path, &status) == 0 && status.st_mode & 0o004 != 0
     }
 
-    /// Kept, so that who trusts it once can go on to: made anew where one of the two files is gone.
+    /// Returns the generated certificate. It is stored so that clients can keep trusting it, and regenerated if either file is missing.
     private static func own(in folder: String, _ address: String) throws(Problem) -> TLSIdentity {
         let (certificate, key) = ("\(folder)/\(madeCertificate)", "\(folder)/\(madeKey)")
         do {
@@ -66,11 +66,11 @@ package enum ClientCertificates {
             try TextFile.replace(certificate, with: String(decoding: made.certificates, as: UTF8.self))
             return made
         } catch {
-            throw Problem(description: "the node's own certificate can't be kept in \(folder): \(error)")
+            throw Problem(description: "the node's own certificate can't be stored in \(folder): \(error)")
         }
     }
 
-    /// By which clients may reach the node.
+    /// Returns the host names and addresses by which clients may reach the node.
     private static func names(_ address: String) -> [String] {
         var name = [CChar](repeating: 0, count: 256)
         let own = gethostname(&name, name.count - 1) == 0 ? String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self) : ""

@@ -12,13 +12,13 @@ package import ReplicationLog
 package import TLS
 package import Telemetry
 
-/// What every part of a node is given: its loop, log, settings and folder, who it is and with whom, and how far its database is.
+/// The state that all components of a node share: its loop, log, settings, data directory, identity, membership and database.
 @LoopActor package final class NodeContext {
     package let loop: EventLoop
     package let log: NodeLog
     package private(set) var settings: NodeSettings
     package let directory: NodeDirectory
-    /// What clients and other nodes are told to connect to.
+    /// The address advertised to clients and other nodes.
     package let address: String
     package var membership: Membership
     package let encryption: Encryption
@@ -28,7 +28,7 @@ package import Telemetry
     /// The server settings that must be equal on all nodes. It is empty until the database has been up.
     package var layout: [String: String] = [:]
     package var measures = NodeCounters()
-    /// What clients are shown, as PEM; nil until it was loaded.
+    /// The certificate chain presented to clients, as PEM. Nil until it is loaded.
     private var certificates: [UInt8]?
     private var certificateWarning: String?
 
@@ -44,29 +44,29 @@ package import Telemetry
         encryption = Encryption(settings.cluster.secrets, isRequired: settings.tls.nodes == .require)
     }
 
-    /// The number the node has, or the one it answers with until its master gives it one.
+    /// The node's ID, or a placeholder until the master assigns one.
     package var id: NodeID { directory.state.id ?? settings.id ?? .unnamed }
 
     package var isWitness: Bool { settings.role == .witness }
 
-    /// How the node itself reaches its database; nil while that is down.
+    /// The target of the node's own database connections. Nil while the database is down.
     package var administrator: DatabaseTarget? { database.administrator }
     package var applied: AppliedPosition { database.applied }
     package var probe: DatabaseProbe { database.probe }
 
-    /// Who this node is, for a new link; its proof is not made yet.
+    /// Returns the handshake frame for a new link, with an empty proof.
     package func hello() throws -> Frame.Hello {
         Frame.Hello(
             cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: address,
             nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [], isWitness: isWitness)
     }
 
-    /// Whether nodes prove to each other who they are.
+    /// Whether nodes authenticate each other with a shared secret.
     package var hasSecret: Bool { !encryption.secrets.isEmpty }
 
-    /// How this node proves itself to the one that it dials.
+    /// Returns the credentials for an outgoing connection to `address`.
     package func linkIdentity(to address: String) -> LinkIdentity { linkIdentity(by: encryption.secret(to: address)) }
-    /// The same to one that came by that channel.
+    /// Returns the credentials for an incoming connection.
     package func linkIdentity(over channel: Channel) -> LinkIdentity { linkIdentity(by: encryption.secret(of: channel)) }
 
     private func linkIdentity(by secret: [UInt8]?) -> LinkIdentity {
@@ -75,7 +75,7 @@ package import Telemetry
             prove: secret.map { key in { @Sendable in Digests.hmacSHA256(key: key, $0) } }, equal: Digests.equal)
     }
 
-    /// Whether nodes choose their master by themselves in this cluster, as far as this one knows.
+    /// Whether the cluster elects its master automatically, according to this node's settings and member list.
     package var hasAutomaticFailover: Bool { electionRules.elects(membership.configuration) }
 
     package var electionRules: ElectionRules {
@@ -85,21 +85,21 @@ package import Telemetry
             copies: { acks.copies(voters: $0) })
     }
 
-    /// Where others take over when this database dies, nothing in it is decided by starting it again.
+    /// Disables restarts of a crashed database if another node can take over, so that crash recovery does not decide pending commits.
     package func neverRestartDatabase() { if hasAutomaticFailover { database.server?.neverRestart() } }
 
-    /// To another node goes nothing that others can read.
+    /// Encrypts an outgoing connection to another node.
     package func secure(_ channel: Channel, to address: String) { encryption.secure(channel, to: address) }
-    /// Whether what comes by this channel can be another node.
+    /// Whether this channel meets the encryption requirements for traffic between nodes.
     package func admits(_ channel: Channel) -> Bool { encryption.admits(channel) }
 
-    /// Whether commits wait for other nodes: then a commit under way must not be broken off, since the database would let it through.
+    /// Whether commits wait for other nodes. If so, a pending commit must not be interrupted, because the database would complete it.
     package var commitsWait: Bool { applied.limit != nil }
 
-    /// What binds this node to its line in the list of members.
+    /// The values that must match this node's entry in the member list.
     package var identity: NodeIdentity { directory.identity(settings) }
 
-    /// Takes over what can change while the node runs.
+    /// Applies the settings that can change while the node runs.
     package func reload(_ new: NodeSettings) {
         let before = settings.cluster
         settings.reload(from: new)
@@ -110,7 +110,7 @@ package import Telemetry
         log.record("the cluster's secret was changed", ["former": settings.cluster.formerSecretFile == nil ? "refused" : "accepted, too"])
     }
 
-    /// Clients that come from now on see the certificate that is there now. Where it can't be used, all stays as it was.
+    /// Loads the certificate for new client connections. If it is unusable, the previous one stays in use.
     package func loadCertificates(_ settings: TLSSettings) throws(ClientCertificates.Problem) {
         let clients = try ClientCertificates.load(settings, in: directory.path, address: address)
         do throws(TransportError) { try encryption.serve(clients) } catch {
@@ -123,27 +123,27 @@ package import Telemetry
         watchCertificate()
     }
 
-    /// Warns whenever there is something new to say of the certificate's end: once a day during its last thirty.
+    /// Logs a warning whenever the expiry message changes, which is once a day during the certificate's last thirty days.
     package func watchCertificate() {
         let explanation = certificateProblem
-        if let explanation, explanation != certificateWarning { log.warning("the certificate that clients see", ["state": explanation]) }
+        if let explanation, explanation != certificateWarning { log.warning("the node's TLS certificate needs renewal", ["state": explanation]) }
         certificateWarning = explanation
     }
 
-    /// Until the certificate that clients see ends; nil: they see none.
+    /// The time until the certificate presented to clients expires. Nil if there is none.
     package var certificateSeconds: Int? { encryption.secondsLeft }
     package var certificateDays: Int? { certificateSeconds.map { $0 / 86400 } }
 
-    /// Where an operator has to act.
+    /// A message for `health`, if the certificate has expired or expires soon.
     package var certificateProblem: String? {
         guard let seconds = encryption.secondsLeft, seconds < ClientCertificates.warningSeconds else { return nil }
-        guard seconds > 0 else { return "The certificate that clients see has ended: renew it, then send SIGHUP." }
-        return "The certificate that clients see ends in \(seconds / 86400) days: renew it, then send SIGHUP."
+        guard seconds > 0 else { return "The node's TLS certificate has expired: renew it, then send SIGHUP." }
+        return "The node's TLS certificate expires in \(seconds / 86400) days: renew it, then send SIGHUP."
     }
 }
 
 extension NodeDirectory {
-    /// What the list of members must say of this node.
+    /// Returns the values that must match this node's entry in the member list.
     fileprivate func identity(_ settings: NodeSettings) -> NodeIdentity {
         NodeIdentity(id: state.id ?? settings.id, uuid: state.uuid, isWitness: state.role == .witness)
     }

@@ -3,47 +3,48 @@ package import Consensus
 package import NodeConfig
 package import StatementGate
 
-/// What clients' sessions have to know of their node. Each loop has the same, and is given another as a whole: nothing changes while a session looks.
+/// The node state that client sessions need. Each loop has a copy that is replaced as a whole, so it never changes while a session reads
+/// it.
 package struct NodeFacts: Sendable, Equatable {
     package var settings: NodeSettings
     package var id: NodeID
-    /// Of its data folder: by which nodes of one cluster know each other.
+    /// The UUID of the data directory, which identifies the node within its cluster.
     package var uuid: String
-    /// What others are told to connect to.
+    /// The advertised address.
     package var address: String
-    /// Where drivers connect.
+    /// The endpoints for MySQL clients.
     package var endpoints = EndpointVariables()
-    /// How clients' statements are treated.
+    /// The rules that apply to clients' statements.
     package var role = Role.slave
-    /// As clients are told it.
+    /// The role that is reported to clients.
     package var reportedRole = ReportedRole.slave
-    /// How often it became master, or ceased to be.
+    /// How often the node has become master or stopped being master.
     package var roleChanges = 0
     package var epoch = Epoch(rawValue: 0)
-    /// Where the master is, as far as this node knows.
+    /// The master's address, if this node knows it.
     package var masterAddress: NodeAddress?
     /// Whether reads work, which the error for a failed write then mentions.
     package var servesReads = false
-    /// Why there is nobody to send a write to.
+    /// The reason why there is no master to forward writes to.
     package var noMasterReason = ""
-    /// Why clients' statements can't run now; nil when they can.
+    /// The error for clients' statements. Nil while they can run.
     package var notReady: ReplyError?
-    /// Clients were served at some time: a change of master is what they wait for.
+    /// Whether clients have been served before. Only then do their statements wait for a new master.
     package var wasReady = false
-    /// Why this node answers nothing about data; nil: it does.
+    /// The error for all requests about data, on a witness or a removed node.
     package var dataRefusal: ReplyError?
-    /// A write that would only wait for nodes that are away is refused.
+    /// The error for writes while too few nodes are reachable for a quorum.
     package var writeRefusal: ReplyError?
-    /// Writes wait: another node becomes master.
+    /// Whether new writes wait because a switchover is in progress.
     package var holdsWrites = false
     package var isStopping = false
     package var isDatabaseUp = false
-    /// As its database says it; empty while that is not known.
+    /// The version that the database reports, once it is known.
     package var databaseVersion = ""
     package var configuration = Configuration.unknown
-    /// Nodes that were taken out of the cluster.
+    /// The nodes that were removed from the cluster.
     package var removed: [NodeID] = []
-    /// Of `AppliedPosition`, as it was then.
+    /// The value of `AppliedPosition.term` when these facts were collected.
     package var appliedTerm = 0
 
     package init(_ settings: NodeSettings, id: NodeID, uuid: String, address: String) {
@@ -53,6 +54,6 @@ package struct NodeFacts: Sendable, Equatable {
         self.address = address
     }
 
-    /// As messages tell it: `host:port`, or `-`.
+    /// The master's address for messages: `host:port`, or `-`.
     package var masterDescription: String { masterAddress?.description ?? "-" }
 }

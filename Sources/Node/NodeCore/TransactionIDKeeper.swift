@@ -1,8 +1,8 @@
 package import EventLoop
 
-/// Keeps what became of transactions that have ids, on a master.
+/// Maintains the recorded outcomes of transactions that have IDs, on a master.
 @LoopActor package protocol TransactionIDKeeper: AnyObject {
-    /// Before the node serves as master. `done` hears what is wrong.
+    /// Call this before the node serves as master. `done` receives an error message, or nil on success.
     func readTime(_ done: @escaping @LoopActor (String?) -> Void)
     func serve()
     func rest()

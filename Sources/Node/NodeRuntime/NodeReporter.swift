@@ -44,7 +44,7 @@ import Telemetry
 
     var noMasterReason: String {
         roles.current.master?.takeover?.cause.map { "there is no master now: this node was elected, and can't serve, since \($0)" }
-            ?? "there is no master now; .status tells more"
+            ?? "there is no master now; see .status"
     }
 
     // MARK: Sessions
@@ -83,7 +83,7 @@ import Telemetry
         ]
         let (pool, tls) = (clients.common.poolUsage, settings.tls.clients.rawValue)
         let access = [
-            StatusField("tls", context.certificateDays.map { "\(tls), the node's certificate ends in \($0) days" } ?? tls),
+            StatusField("tls", context.certificateDays.map { "\(tls), the node's certificate expires in \($0) days" } ?? tls),
             StatusField("authentication", authenticationDescription), StatusField("guessing", clients.logins.explanation),
             StatusField("clients", clients.common.slots.count), StatusField("clients.max", settings.limits.connectionsMax),
             StatusField("pool.in_use", pool.inUse), StatusField("pool.idle", pool.idle), StatusField("pool.waiting", pool.waiting),
@@ -102,15 +102,15 @@ import Telemetry
     private var failoverDescription: String {
         let (voters, holders) = (configuration.voters.count, configuration.holders.count)
         if isPaused { return "paused: no other node takes over by itself until .resume" }
-        if context.hasAutomaticFailover { return "automatic: \(configuration.majority) of \(voters) nodes must be within reach of each other" }
-        if settings.failover.mode == .manual { return "by hand (failover.mode is manual): say .promote on the node that is to be master" }
-        if !context.database.isPrivate { return "by hand: the database is external" }
+        if context.hasAutomaticFailover { return "automatic: \(configuration.majority) of \(voters) nodes must be able to reach each other" }
+        if settings.failover.mode == .manual { return "manual (failover.mode is manual): run .promote on the node that should become master" }
+        if !context.database.isPrivate { return "manual: the database is external" }
         if voters < 2 { return "none: there is one voting node" }
         guard voters > 2 else {
-            return "by hand: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
+            return "manual: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
                 + "add a third node or a witness, or run .promote"
         }
-        return "by hand: with replication.acks for \(settings.replication.acks.copies(voters: holders)) of \(holders) nodes an elected master "
+        return "manual: with replication.acks for \(settings.replication.acks.copies(voters: holders)) of \(holders) nodes an elected master "
             + "may lack acknowledged writes; raise it, or set failover.mayLoseWrites"
     }
 
@@ -121,8 +121,8 @@ import Telemetry
                 ? settings.authentication.rawValue : "accounts, matched as if every client came from this node: see proxy_protocol_networks"
         }
         return context.database.isPrivate
-            ? "none: whoever reaches this port runs SQL, as an account without rights over the server"
-            : "none: whoever reaches this port runs SQL as the node's own account of the external database, limited only by the statement gate"
+            ? "none: any client that reaches this port can run SQL, as an account without administrative privileges"
+            : "none: any client of this port can run SQL as the node's own account in the external database, limited only by the statement gate"
     }
 
     // MARK: Health
@@ -146,7 +146,7 @@ import Telemetry
         let services: [String?] = [
             node.verifier.explanation, context.certificateProblem, AuditLog.node.trouble, AuditLog.slow.trouble, node.observer.trouble, httpProblem,
         ]
-        let rest: [String?] = [diskWarning, isPaused ? "Automatic failover is paused: say .resume." : nil]
+        let rest: [String?] = [diskWarning, isPaused ? "Automatic failover is paused: run .resume." : nil]
         return (cluster + services + node.database.problems + rest).compactMap { $0 }
     }
 
@@ -155,17 +155,17 @@ import Telemetry
         guard let space = context.probe.space, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.trouble == nil else {
             return nil
         }
-        return "The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: make room before writes stop."
+        return "The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: free up space before writes stop."
     }
 
     private var roleHealth: Health {
         if let trouble = context.probe.trouble {
-            guard roles.isMaster else { return .problem("This node can't do its work: \(trouble.explanation).") }
+            guard roles.isMaster else { return .problem("This node is unhealthy: \(trouble.explanation).") }
             let next =
                 failsOver
-                ? "It hands over to a slave that has everything and whose database works; .nodes tells their states."
-                : "No other node takes over by itself here: see what holds the database up, and restart it."
-            return .problem("This master can't do its work: \(trouble.explanation). \(next)")
+                ? "It hands over to an up-to-date slave whose database works; .nodes shows their states."
+                : "There is no automatic failover: find out what blocks the database, and restart it."
+            return .problem("This master is unhealthy: \(trouble.explanation). \(next)")
         }
         guard let notReady = node.notReady else { return roles.current.active?.health ?? .problem("Starting.") }
         // The role may know what the node is waiting for.
@@ -213,7 +213,7 @@ extension NodeReporter: MonitoredNode {
     private var progress: String {
         let all = [
             roles.current.slave?.snapshot.explanation.map { "Taking a snapshot: \($0)." },
-            node.snapshots.progress.map { "Giving a snapshot: \($0)." },
+            node.snapshots.progress.map { "Sending a snapshot: \($0)." },
             node.verifier.progress.map { "Verifying: \($0)." },
         ]
         return all.compactMap { $0 }.joined(separator: " ")

@@ -1,20 +1,20 @@
 package import ClusterModel
 package import Consensus
 
-/// What nodes ask each other about leadership, as the fields of a request between peers.
+/// A peer request about leadership.
 package enum ElectionRequest: Equatable, Sendable {
     case vote(VoteRequest)
-    /// The leader of this epoch asks the other to stand at once.
+    /// The leader of this epoch asks the receiver to campaign immediately.
     case timeoutNow(Epoch)
-    /// Before that, for the record: how long writes have waited, and what is wrong; nil: an operator asked for it.
+    /// Precedes `timeoutNow`, for the audit log: how long writes have waited, and the master's problem, or nil if an operator asked.
     case handsOver(waitedMs: UInt32, trouble: String?)
-    /// The sender leads this epoch; `byForce`: an operator made it master without some of the others.
+    /// The sender leads this epoch. `byForce` means that an operator promoted it without some of the other nodes.
     case leads(Epoch, byForce: Bool)
-    /// A newer list of the members.
+    /// A newer member list.
     case members(String)
-    /// Where are you?
+    /// Requests the receiver's `PeerStatus`.
     case standing
-    /// The leader has its witness keep who is in sync.
+    /// The leader asks its witness to store the in-sync set.
     case record(InSyncRecord)
 
     package var fields: [String?] {
@@ -33,7 +33,7 @@ package enum ElectionRequest: Equatable, Sendable {
         }
     }
 
-    /// Nil for what is asked about something else.
+    /// Returns nil for a request that is malformed or of another kind.
     package init?(_ fields: [String?]) {
         let words = fields.map { $0 ?? "" }
         let numbers = words.map { UInt64($0) }
@@ -67,7 +67,7 @@ package enum ElectionRequest: Equatable, Sendable {
 }
 
 extension Epoch {
-    /// One that another node told; nil for what no master can have.
+    /// Parses an epoch received from another node. Returns nil if it is malformed or out of range.
     package init?(told text: String) {
         guard let number = UInt64(text), number <= WriterID.epochMax.rawValue else { return nil }
         self.init(rawValue: number)
@@ -85,7 +85,7 @@ extension VoteRequest.Kind {
     }
 }
 
-/// A vote as it is told: its row of fields.
+/// The wire format of a vote is one row of fields.
 extension VoteReply {
     package var fields: [String?] { ["vote", isPreVote ? "pre" : "", "\(asked)", "\(epoch)", isGranted ? "granted" : ""] }
 
@@ -98,7 +98,7 @@ extension VoteReply {
 }
 
 extension PeerStatus {
-    /// A release that does not know of short logs takes the longer row for no answer: then nobody counts on this node.
+    /// The wire format. Releases that predate `acknowledged` treat the longer row as no response, so they do not count on this node.
     package var fields: [String?] {
         ["standing", "\(id)", "\(epoch)", leads ? "leads" : follows ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]
             + (acknowledged.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])

@@ -1,17 +1,17 @@
 package import ClusterModel
 import Telemetry
 
-/// What one node asks another for an operator's sake.
+/// A peer request for monitoring or administration.
 package enum MonitoringRequest: Equatable, Sendable {
     case report
-    /// Of its `Timeline`.
+    /// Requests samples from the receiver's `Timeline`.
     case samples(afterMs: Int)
     case events
     case digests(most: Int)
     case sessions
-    /// No other node than that master is to stand for election unasked; nil: all may again.
+    /// Pauses failover, so that only the given master campaigns automatically. Nil resumes failover.
     case pause(NodeID?)
-    /// To be put on record there, too; the details in JSON.
+    /// An event for the receiver's audit log. The details are JSON.
     case incident(time: String, what: String, details: String)
 
     package static let digestsMax = 200

@@ -1,21 +1,21 @@
 import AdminAPI
 import ClusterModel
 
-/// What a line that begins with a dot says.
+/// The result of parsing a line that begins with a dot.
 enum DotCommandLine: Equatable {
     case command(Command)
-    /// `.sql <bytes>`: so many bytes and a line end follow. `UInt64.max` stands for any number beyond it too.
+    /// `.sql <bytes>`, which is followed by that many bytes and a line ending. Larger numbers saturate at `UInt64.max`.
     case body(bytes: UInt64)
     case malformed(code: ProtocolErrorCode, message: String)
 
-    /// `line` begins with a dot and has no line end.
+    /// - Parameter line: begins with a dot, and excludes the line ending.
     init(_ line: ArraySlice<UInt8>) {
         let name = line.prefix { !$0.isBlank }
         var words = Words(line[name.endIndex...])
         self = Self.parse(name: String(decoding: name, as: UTF8.self), &words) ?? .wrongArguments(of: name)
     }
 
-    /// Nil when the arguments aren't those of the command.
+    /// Returns nil if the arguments do not fit the command.
     private static func parse(name: String, _ words: inout Words) -> DotCommandLine? {
         switch name {
         case ".ping": words.only(.ping)
@@ -52,7 +52,7 @@ enum DotCommandLine: Equatable {
         case ".forwarded": forwarded(&words)
         case ".sql": body(&words)
         default:
-            .malformed(code: .unknownCommand, message: "\(shown(name)) is no command of this node; .help lists them")
+            .malformed(code: .unknownCommand, message: "\(shown(name)) is not a command of this node; .help lists them")
         }
     }
 
@@ -92,7 +92,7 @@ enum DotCommandLine: Equatable {
         return words.only(.maxStaleness(milliseconds: milliseconds))
     }
 
-    /// Whatever a reply's `gtid=` may hold: a GTID, or `-` for the start.
+    /// Parses the value of a reply's `gtid=` field: a GTID, or `-` for the start of the log.
     private static func position(_ text: String) -> Position? {
         text == "-" ? .start : GTID(text).map { Position($0) }
     }
@@ -115,16 +115,16 @@ enum DotCommandLine: Equatable {
     private static func wrongArguments(of name: ArraySlice<UInt8>) -> DotCommandLine {
         let name = String(decoding: name, as: UTF8.self)
         let usage = CommandHelp.all.first { $0.name == name }?.usage ?? "\(name) <version>"
-        return .malformed(code: .badRequest, message: "the arguments of \(name) are wrong; it is written: \(usage)")
+        return .malformed(code: .badRequest, message: "the arguments of \(name) are wrong; usage: \(usage)")
     }
 
-    /// A name as it may stand in a message: a client can send anything.
+    /// Truncates a command name for an error message, because a client can send anything.
     private static func shown(_ name: String) -> String {
         name.count > 32 ? "\(name.prefix(32))…" : name
     }
 }
 
-/// The words of a line, separated by blanks.
+/// Splits a line into whitespace-separated tokens.
 private struct Words {
     private var rest: ArraySlice<UInt8>
 
@@ -139,21 +139,21 @@ private struct Words {
 
     mutating func next() -> String? { nextBytes().map { String(decoding: $0, as: UTF8.self) } }
 
-    /// All that follows the one blank after the last word; nil when the line ends there.
+    /// Returns everything after the single blank that follows the last token, or nil if the line ends there.
     mutating func restAfterBlank() -> ArraySlice<UInt8>? {
         guard rest.first?.isBlank == true else { return nil }
         defer { rest = [] }
         return rest.dropFirst()
     }
 
-    /// All that follows, without the blanks around it.
+    /// Returns the rest of the line without surrounding whitespace.
     mutating func restOfLine() -> String {
         defer { rest = [] }
         let text = rest.drop(while: \.isBlank)
         return String(decoding: text.prefix((text.lastIndex { !$0.isBlank }.map { $0 - text.startIndex + 1 }) ?? 0), as: UTF8.self)
     }
 
-    /// The command, if no word is left.
+    /// Returns the command if no token is left.
     mutating func only(_ command: Command) -> DotCommandLine? { nextBytes() == nil ? .command(command) : nil }
 }
 

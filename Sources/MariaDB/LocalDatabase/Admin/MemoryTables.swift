@@ -3,14 +3,14 @@ package import EventLoop
 package import MariaDBConnector
 package import NodeLogging
 
-/// Tables whose rows are in memory alone (`ENGINE=MEMORY`): a restart of one database empties them there, and nowhere else.
+/// Keeps `ENGINE=MEMORY` tables consistent, although a restart empties them on one node only.
 ///
-///     a slave's database starts     opens each one without a word in the log: the server writes there that it is empty, under a number of its own
-///     a master's begins to serve    writes what is in each one to the log again, so that all nodes have that
-///     a slave's database is back    likewise: until then its appliers pass over the rows that it lacks (`MemoryTableErrorSkipper`)
+/// - A starting slave opens each table with logging off, because the server would log a TRUNCATE under a GTID of its own.
+/// - A master that begins to serve writes each table's rows to the log again, so that all nodes have them.
+/// - It does the same when a slave's database is back. Until then, that slave skips missing rows (`MemoryTableErrorSkipper`).
 @LoopActor package final class MemoryTables {
     private static let againMs = 5000
-    /// Several nodes may come back at once.
+    /// A short delay, because several nodes may return at once.
     private static let pauseMs = 200
 
     private static let found = """
@@ -18,13 +18,13 @@ package import NodeLogging
         WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE'
         """
 
-    /// The server truncates a table in its binlog when it is opened for the first time; a table that can't be opened is passed over.
+    /// Opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first opens one.
     static let openEach = """
         BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \
         FOR each_table IN (\(found)) DO EXECUTE IMMEDIATE CONCAT('DO (SELECT COUNT(*) FROM ', each_table.name, ' USE INDEX () WHERE 0)'); END FOR; END
         """
 
-    /// A trigger would run once more for each row that is written again.
+    /// Excludes tables with INSERT triggers, which would fire again for each rewritten row.
     private static let writable = """
         \(found) AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS g WHERE g.EVENT_OBJECT_SCHEMA = t.TABLE_SCHEMA \
         AND g.EVENT_OBJECT_TABLE = t.TABLE_NAME AND g.EVENT_MANIPULATION = 'INSERT')
@@ -35,7 +35,7 @@ package import NodeLogging
     private let loop: EventLoop
     private let log: NodeLog
     private let isServingMaster: @LoopActor () -> Bool
-    /// It is a connection of its own, because a client may have locked a table.
+    /// A dedicated connection, because a client may have locked a table.
     package let connection: ControlConnection
     private var timer: TimerID?
     private var isRunning = false
@@ -45,7 +45,7 @@ package import NodeLogging
         self.isServingMaster = isServingMaster
     }
 
-    /// On a master: has all nodes get what its tables hold.
+    /// On a master, replicates the contents of its MEMORY tables to all nodes.
     package func spread() { spread(after: Self.pauseMs) }
 
     private func spread(after milliseconds: Int) {
@@ -57,7 +57,7 @@ package import NodeLogging
         guard isServingMaster() else { return }
         guard !isRunning else { return spread(after: Self.againMs) }
         isRunning = true
-        // After a restart of this database each one is truncated everywhere by that, also those that are not written again.
+        // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not rewritten.
         connection.query(Self.openEach) { [weak self] _ in
             self?.connection.query(Self.writable) { [weak self] result in
                 switch result {
@@ -70,7 +70,8 @@ package import NodeLogging
 
     private func next(_ tables: ArraySlice<String>) {
         guard let table = tables.first else { return end(nil) }
-        // Rows in their order, and numbers as they are. No view takes the index hint: it would run a client's functions with the node's rights.
+        // Row order and AUTO_INCREMENT values are preserved. The index hint fails on a view, which would run a client's functions with the
+        // node's privileges.
         let statements = [
             "SET SESSION lock_wait_timeout=1, sql_mode='NO_AUTO_VALUE_ON_ZERO', check_constraint_checks=0", "LOCK TABLES \(table) WRITE",
             "CREATE OR REPLACE TEMPORARY TABLE \(Self.copy) SELECT * FROM \(table) USE INDEX ()", "TRUNCATE TABLE \(table)",

@@ -5,7 +5,7 @@ package import EventLoop
 import Glibc
 package import MariaDBConnector
 
-/// Asks the database again and again whether it is there, over a connection that nothing else uses, and looks at the room on its disk.
+/// Periodically pings the database over a dedicated connection, and checks its free disk space.
 @LoopActor package final class DatabaseProbe {
     private static let queue = DispatchQueue(label: "ddbnode.disk-room")
 
@@ -21,7 +21,7 @@ package import MariaDBConnector
     /// The space on the fullest of the database's disks. It is nil until the database has been up.
     package private(set) var space: DiskSpace?
 
-    /// Called every half second while the database is up, after the look.
+    /// Called after each check, every half second while the database is up.
     package var looked: (@LoopActor () -> Void)?
 
     /// - Parameter paths: directories whose disks the database writes to; those that don't exist are left out.
@@ -37,13 +37,13 @@ package import MariaDBConnector
         set { fitness.silentAfterMs = newValue }
     }
 
-    /// What is wrong with a database that is up; nil: nothing.
+    /// The problem of a running database, or nil if it is healthy or down.
     package var trouble: DatabaseHealthCheck.Trouble? { isUp ? fitness.trouble : nil }
 
-    /// For so long the last question has had no answer.
+    /// How long the last ping has been unanswered.
     package var silentMs: Int { isAnswered ? 0 : EventLoop.nowMs() - askedMs }
 
-    /// Follows the database; nil: it is down.
+    /// Sets the database to probe. Nil means that it is down.
     package func use(_ target: DatabaseTarget?) {
         isUp = target != nil
         isAnswered = true
@@ -69,7 +69,7 @@ package import MariaDBConnector
         connection.query("DO 0") { [weak self] _ in self?.isAnswered = true }
     }
 
-    /// A file system can be slow to tell, too.
+    /// Reads the free space off the loop, because a file system can block too.
     private func look() {
         guard !isLooking else { return }
         isLooking = true
@@ -92,12 +92,12 @@ package import MariaDBConnector
 extension DatabaseHealthCheck.Trouble {
     package var explanation: String {
         switch self {
-        case .silent(let ms): "the database has not answered for \(ms / 1000) s, though its process is there"
-        case .full(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); make room on it"
+        case .silent(let ms): "the database has not answered for \(ms / 1000) s, although its process is running"
+        case .full(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); free up space on it"
         }
     }
 
-    /// As a slave tells its state.
+    /// The state that a slave with this problem reports.
     package var state: MemberState {
         switch self {
         case .silent: .databaseSilent

@@ -3,8 +3,8 @@ import EventLoop
 import NodeConfig
 import NodeLogging
 
-/// Whether somebody writes to a slave's database without its node, such as root who loads a dump by its socket. The node itself logs nothing under a slave
-/// database's own server id, so whatever is logged under it did not come from the cluster, and the master's next transaction could not be applied after it.
+/// Detects writes to a slave's database that bypass the node, such as root loading a dump over the socket. The node logs nothing under a
+/// slave's own server ID, so such a transaction did not come from the cluster, and the master's next one could not be applied after it.
 package struct ForeignWrites {
     /// The last such transaction at the first check after the database started.
     private var known: UInt64?
@@ -12,7 +12,7 @@ package struct ForeignWrites {
 
     package init() {}
 
-    /// - Parameter state: the database's `gtid_binlog_state`: of each writer the last transaction.
+    /// - Parameter state: the database's `gtid_binlog_state`, which lists each writer's last transaction.
     package mutating func looked(_ state: String, server: UInt32) {
         let logged = state.split(separator: ",").compactMap { GTID($0) }
         // A node that has not joined yet runs its database under another idle id.

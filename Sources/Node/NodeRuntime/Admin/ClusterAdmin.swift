@@ -72,7 +72,7 @@ import Telemetry
             verifications[client] = nil
             done(outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columns, outcome.rows, at: outcome.position))))
         }
-        guard let run else { throw ReplyError(.verifyRunning, "this node is verifying already; .status tells how far it is") }
+        guard let run else { throw ReplyError(.verifyRunning, "this node is verifying already; .status shows the progress") }
         verifications[client] = run
     }
 
@@ -92,7 +92,7 @@ import Telemetry
         case .witness: throw ReplyError(.badRequest, "a witness has no database that could be rebuilt")
         case .master where node.roles.isMaster:
             throw ReplyError(.badRequest, "this node is master, and the others are rebuilt from it: run .switchover first, then .rebuild here")
-        case .master, .none: throw ReplyError(.notReady, "this node is starting, or was just elected; .status tells more")
+        case .master, .none: throw ReplyError(.notReady, "this node is starting, or was just elected; see .status")
         }
     }
 

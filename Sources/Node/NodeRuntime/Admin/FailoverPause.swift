@@ -10,7 +10,7 @@ import PeerProtocol
 import PeerTransport
 import SystemIO
 
-/// Implements `.pause` and `.resume`. A pause only keeps nodes from standing for election, so no write is lost if nodes disagree about it.
+/// Implements `.pause` and `.resume`. A pause only stops nodes from campaigning, so no write is lost if nodes disagree about it.
 @LoopActor final class FailoverPause {
     private unowned let node: Node
     /// Nil if the pause began before this process did.
@@ -29,7 +29,7 @@ import SystemIO
             let missed = answers.filter { $0.rows == nil }.map { "node \($0.node)" }.joined(separator: ", ")
             guard !missed.isEmpty else { return done(.success(.failoverPaused(pauses))) }
             let state = "failover is \(pauses ? "paused" : "resumed") on all but \(missed)"
-            done(.failure(ReplyError(.notReady, "\(state), which did not confirm it; a node that comes back goes by its master")))
+            done(.failure(ReplyError(.notReady, "\(state), which did not confirm it; a node that returns adopts its master's setting")))
         }
     }
 
@@ -37,7 +37,7 @@ import SystemIO
     @discardableResult func store(pausedFor master: NodeID?) -> Bool {
         let wasPaused = isPaused
         do throws(SystemError) { try context.directory.keep(pausedFor: master) } catch {
-            context.log.error("whether failover is paused can't be stored", ["error": "\(error)"])
+            context.log.error("the failover pause state can't be stored", ["error": "\(error)"])
             return false
         }
         if isPaused, !wasPaused {

@@ -24,7 +24,7 @@ import SystemIO
     private static let logUnknown = ReplyError(.notReady, "this node's log is not known yet; try again")
 
     let isForced: Bool
-    /// Whether the others have answered. This node may then stand even if it would not by itself.
+    /// Whether the other members have answered. This node may then campaign even if it would not do so automatically.
     private(set) var isDeciding = false
     private unowned let node: Node
     private var done: AdminHandler.Done?
@@ -107,8 +107,8 @@ import SystemIO
     private func tick() {
         if node.roles.isMaster { return finish(.success(.promoted(context.id, elections.epoch, without: absent))) }
         guard elections.isLeader || EventLoop.nowMs() < dueMs else {
-            let reason = "too few of the others agreed: they follow a master, or hold more"
-            return finish(.failure(ReplyError(.noQuorum, "this node is not master: \(reason); .status tells more")))
+            let reason = "too few of the others agreed: they follow a master, or have a longer log"
+            return finish(.failure(ReplyError(.noQuorum, "this node is not master: \(reason); see .status")))
         }
         if elections.isLeader { dueMs = max(dueMs, EventLoop.nowMs() + 1000) }
         context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
@@ -121,19 +121,19 @@ import SystemIO
     private func error(for refusal: Promotion.Refusal) -> ReplyError {
         switch refusal {
         case .unfit:
-            ReplyError(.notReady, "this node can't be master now: it does not vote, or its database or log is not there yet; .status tells more")
+            ReplyError(.notReady, "this node can't be master now: it does not vote, or its database or log is not there yet; see .status")
         case .led(let leader):
-            ReplyError(.badRequest, "node \(leader) is master and within reach: say .switchover \(context.id) there, which loses nothing")
+            ReplyError(.badRequest, "node \(leader) is master and reachable: run .switchover \(context.id) there, which loses nothing")
         case .behind(let best, let theirs):
-            ReplyError(.notReady, "node \(best) has more than this one (\(theirs), here \(logEndText)): say .promote there")
+            ReplyError(.notReady, "node \(best) has a longer log than this one (\(theirs), here \(logEndText)): run .promote there")
         case .short: ReplyError(.notReady, lostLogMessage)
         case .tooFew(let reached):
             ReplyError(
                 .noQuorum,
                 """
-                only \(reached) of \(configuration.voters.count) voting nodes are within reach, so the others may hold acknowledged writes that \
-                this node does not: it has what there is up to \(logEndText). Bring one of them back. Only if they are lost for good, say \
-                .promote force: what was acknowledged beyond that is lost
+                only \(reached) of \(configuration.voters.count) voting nodes are reachable, so the others may hold acknowledged writes that \
+                this node does not: its log ends at \(logEndText). Bring one of them back. Only if they are lost for good, run \
+                .promote force: writes acknowledged after that position are lost
                 """)
         }
     }
@@ -142,7 +142,7 @@ import SystemIO
     private var lostLogMessage: String {
         if let own = node.roles.standing, !own.isShort, let other = configuration.lacking(own, standings) {
             return "node \(other) lost a part of its log, and acknowledged more than this node has: bring back a node that has it,"
-                + " or say .promote force: what was acknowledged beyond \(logEndText) is lost"
+                + " or run .promote force: what was acknowledged beyond \(logEndText) is lost"
         }
         return node.roles.current.slave?.shortLog.health ?? "a part of this node's log is lost"
     }

@@ -152,7 +152,7 @@ import SessionRuntime
             ownTablesProblem = nil
             switch result {
             case .failure(let error) where error.isAccessDenied && !database.isPrivate: continueWithoutOwnTables(error)
-            case .failure(let error): retry("the node's own tables can't be made: \(error)")
+            case .failure(let error): retry("the node's own tables can't be created: \(error)")
             case .success:
                 watch.recordAccounts { [self] error in
                     if let error { retry("the node's own accounts can't be read: \(error)") } else { checkExistingData() }

@@ -39,10 +39,10 @@ import Slave
     /// A message for `health`.
     var problem: String? {
         if let write = foreignWrites.found {
-            return "Somebody wrote to this slave's database past its node, \(write) last; a copy of another node's takes its place."
+            return "A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."
         }
-        if let accountsError { return "Whether somebody changed the node's accounts in its database can't be seen: \(accountsError)." }
-        return findings.isEmpty ? nil : "Its database was changed behind the node's back, which sets it right: \(findings.joined(separator: "; "))."
+        if let accountsError { return "The node cannot check its database accounts for changes: \(accountsError)." }
+        return findings.isEmpty ? nil : "The node is reverting changes that were made directly in its database: \(findings.joined(separator: "; "))."
     }
 
     /// The settings that the database must have now. Nil while the node itself is changing them.
@@ -112,7 +112,7 @@ import Slave
         // A database that is down is reported elsewhere.
         if case .failure(let error) = accounts, !error.lostConnection {
             accountsError = error.text
-            if accountsError != earlierError { log.warning("the node's accounts in its database can't be looked at", ["why": "\(error)"]) }
+            if accountsError != earlierError { log.warning("the node's accounts in its database can't be read", ["why": "\(error)"]) }
         }
         findings = found.unmet.map { $0.setting.mismatch(found: $0.found) } + (accountsDiffer ? ["the accounts of the node were changed"] : [])
         guard !findings.isEmpty else { return }
@@ -132,8 +132,8 @@ import Slave
         isChecking = false
         if error.number == Self.tooManyConnections { node.clients.reportShortage(of: .databaseConnections) }
         guard Self.loginErrors.contains(error.number) else { return }
-        let new = ["it does not let the node's own account in (\(error.text)); restart the node, which makes its accounts at every start"]
-        if findings != new { log.error("the database does not let the node in", ["why": "\(error)"]) }
+        let new = ["it refuses the node's own account (\(error.text)); restart the node, which recreates its accounts at every start"]
+        if findings != new { log.error("the database refuses the node's login", ["why": "\(error)"]) }
         findings = new
     }
 
@@ -143,7 +143,7 @@ import Slave
         for setting in unmet {
             database.correct(setting) { [log] result in
                 guard case .failure(let error) = result else { return }
-                log.error("a setting of the database could not be set right", ["statement": setting.statement, "why": "\(error)"])
+                log.error("a setting of the database could not be corrected", ["statement": setting.statement, "why": "\(error)"])
             }
         }
         if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.gate.reconfigureDatabase() }
@@ -157,7 +157,7 @@ import Slave
         database.accounts.restore(of: server, replacing: replacing) { [self] result in
             if case .failure(let error) = result {
                 guard replacing else { return restoreAccounts(replacing: true) }
-                return log.error("the node's accounts could not be made again", ["why": ServerMessageRedactor.withoutValues("\(error)")])
+                return log.error("the node's accounts could not be restored", ["why": ServerMessageRedactor.withoutValues("\(error)")])
             }
             database.accounts.readFingerprint { [self] result in
                 guard case .success(let found) = result else { return }
@@ -170,12 +170,12 @@ import Slave
 
     /// No other node has the write, so the slave's database is replaced by a snapshot.
     private func rebuild(after write: GTID) {
-        let advice = database.isPrivate ? "nothing: a copy of another node's database takes its place" : "say .rebuild"
+        let advice = database.isPrivate ? "nothing: the database is rebuilt from another node" : "run .rebuild"
         log.error(
-            "somebody wrote to this slave's database past its node; what was written is lost. Write through a node",
+            "somebody wrote to this slave's database past its node, and those writes will be lost. Write through a node",
             ["last": "\(write)", "do": advice])
         guard database.isPrivate, let slave = node.roles.current.slave, !slave.isTakingSnapshot else { return }
-        do throws(ReplyError) { try slave.rebuilding.order("somebody wrote to its database past its node") } catch {
+        do throws(ReplyError) { try slave.rebuilding.order("a client wrote directly to its database, past its node") } catch {
             log.error("this slave can't be rebuilt yet", ["why": error.text])
         }
     }

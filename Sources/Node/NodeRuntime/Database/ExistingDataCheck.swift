@@ -54,7 +54,7 @@ import NodeLogging
     private var foreignDataMessage: String {
         """
         \(context.directory.path)/mariadb holds tables that did not come from this cluster, and a slave would replace them. Move that directory \
-        away to join with the master's data. To found a cluster on these tables, make it <data>/mariadb of a new master with new slaves
+        away to join with the master's data. To bootstrap a cluster on these tables, make it <data>/mariadb of a new master with new slaves
         """
     }
 

@@ -112,7 +112,7 @@ import Telemetry
                 let frame = Frame.response(try await worker.ask(request).rows)
                 var bytes: [UInt8] = []
                 frame.encode(into: &bytes)
-                guard bytes.count < Frame.bytesMax else { throw .failed("its keys or definition are too long to be told") }
+                guard bytes.count < Frame.bytesMax else { throw .failed("its keys or definition are too long to send") }
                 say(frame)
             } catch {
                 say(.requestFailed(error.fields))

@@ -13,7 +13,7 @@ import SessionRuntime
 import StatementGate
 import SystemIO
 
-/// Where the clients of one protocol connect, besides the node's own port.
+/// The listeners for MySQL or HTTP clients, which are separate from the node's own port.
 @LoopActor final class ProtocolListeners {
     enum Front: String {
         case mysql = "MySQL"
@@ -36,8 +36,8 @@ import SystemIO
 
     init(_ node: Node, _ front: Front) { (self.node, self.front) = (node, front) }
 
-    /// - Parameter port: where clients of the text protocol connect.
-    /// - Returns: what can't be listened on, where that was asked for.
+    /// - Parameter port: the port of the text protocol.
+    /// - Returns: an error message if an explicitly configured address cannot be bound.
     func open(_ listening: ListenMode, socket: String? = nil, besides port: UInt16) -> String? {
         switch listening {
         case .off: break
@@ -58,7 +58,7 @@ import SystemIO
         return nil
     }
 
-    /// Nobody asked for it: a node whose port for it is taken does without.
+    /// Listens on the default port. The operator did not configure it, so a failure is only a warning.
     private func openAutomatically(_ port: UInt16) -> NodeAddress? {
         let (own, isTooLarge) = port.addingReportingOverflow(front.portOffset)
         let advice = "set \(front.key) to another address, or to \"off\""
@@ -88,7 +88,7 @@ import SystemIO
         return NodeAddress(host: address.host, port: bound.port)
     }
 
-    /// One that an earlier process left there is replaced, and nothing else.
+    /// Listens on a Unix socket. It replaces a stale socket at `path`, but no other file.
     private func listen(socket path: String) throws(SystemError) {
         let (folder, name) = path.lastIndex(of: "/").map { (String(path[..<$0]), String(path[path.index(after: $0)...])) } ?? (".", path)
         let place = folder.isEmpty ? "/" : folder
@@ -119,7 +119,7 @@ import SystemIO
 
     private func exhausted(_ error: SystemError) { node.clients.reportShortage(of: .descriptors) }
 
-    /// Those of HTTP stay to the end.
+    /// Closes the listeners, except those for HTTP, which stay open until the process exits.
     func close() {
         for listener in listeners { listener.close() }
         listeners = []

@@ -3,36 +3,36 @@ import NodeLogging
 import Synchronization
 import SystemIO
 
-/// Starts the program again in its own process, so that whoever watches over that notices nothing.
+/// Restarts the program with `exec`. The process ID stays the same, so a supervisor sees no exit.
 enum Restart {
     private static let state = Mutex<(program: String, arguments: [String]?)>(("", nil))
 
-    /// Before all else: the program's file may be replaced later, and what others do at the process's end has to come first.
+    /// Call this first: the executable may be replaced later, and the exit handler must run after all others.
     static func prepare() {
         guard let path = realpath("/proc/self/exe", nil) else { return }
         defer { free(path) }
-        // As it was called, where that is a path: a link in it may lead to a later release by then.
+        // Prefer the path from the command line, because a symbolic link in it may point to a newer release by then.
         let program = CommandLine.arguments.first.flatMap { $0.contains("/") ? $0 : nil } ?? String(cString: path)
         state.withLock { $0.program = program }
         atexit { Restart.run() }
     }
 
-    /// Why it can't be; nil: it can.
+    /// The reason why a restart would fail, or nil.
     static var obstacle: String? {
         let program = state.withLock { $0.program }
         return access(program, X_OK) == 0 ? nil : "its program \(program) can't be run: \(SystemError("access").reason)"
     }
 
-    /// The process begins again when it exits, with these arguments behind its own.
+    /// Makes the process restart when it exits, with these arguments appended to its own.
     static func atExit(adding arguments: [String]) { state.withLock { $0.arguments = CommandLine.arguments + arguments } }
 
     private static func run() {
         guard case (let program, let arguments?) = state.withLock({ $0 }) else { return }
-        // Libraries open theirs without it.
+        // Libraries open descriptors without FD_CLOEXEC.
         for descriptor in ((try? FileIO.names(in: "/proc/thread-self/fd")) ?? []).compactMap({ Int32($0) }) where descriptor > STDERR_FILENO {
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
         }
-        // What is ignored or blocked here would stay so.
+        // Ignored and blocked signals would stay so across `exec`.
         for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
         var none = sigset_t()
         sigemptyset(&none)

@@ -16,17 +16,16 @@ import StatementGate
 import SystemIO
 import TextFrontEnd
 
-/// How a process that ran a node ends.
 private enum ExitCode {
     static let stopped: Int32 = 0
     static let failed: Int32 = 1
     static let usage: Int32 = 2
 }
 
-/// Runs a node until it is told to stop, then ends the process.
+/// Runs a node until it is stopped, then exits the process.
 ///
-/// `reload` reads the settings again, for SIGHUP; nil where there is no file. `interrupted` hears of Ctrl-C first, and says whether that was meant for
-/// something else than the node. `ready` is called once, from the loop, when clients can be served.
+/// `reload` rereads the settings, and is nil without a configuration file. `interrupted` is called on Ctrl-C, and returns true if it has
+/// handled the signal. `ready` is called once, on the loop, when clients can be served.
 package func runNode(
     _ settings: NodeSettings, reload: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?,
     interrupted: @escaping @Sendable () -> Bool = { false },
@@ -35,12 +34,12 @@ package func runNode(
     Restart.prepare()
     let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
     for warning in settings.warnings + settings.database.unsupportedOptions { log.warning(warning) }
-    // A core file would hold the cluster's secret, and what logs clients in.
+    // A core dump would contain the cluster secret and clients' credentials.
     var noCore = rlimit(rlim_cur: 0, rlim_max: 0)
     if settings.authentication == .accounts || settings.cluster.secret != nil { setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore) }
     let descriptors = ddb_raise_descriptor_limit()
     if descriptors >= 0, descriptors < Int64(settings.limits.connectionsMax + settings.pool.connectionsMax + 64) {
-        log.warning("fewer descriptors may be open than limits.connectionsMax asks for; raise the open-files limit", ["limit": "\(descriptors)"])
+        log.warning("the open-files limit is too low for limits.connectionsMax; raise it", ["limit": "\(descriptors)"])
     }
     LoopActor.queue.async {
         LoopActor.assumeIsolated { RunningProcess.begin(settings, log, reload, interrupted, ready) }
@@ -48,20 +47,20 @@ package func runNode(
     dispatchMain()
 }
 
-/// The process around a node: its listener, its signals, its end.
+/// The process that hosts a node. It owns the listeners, handles signals and exits.
 @LoopActor private final class RunningProcess: NodeProcess {
     private static var current: RunningProcess?
-    /// A slave or witness that was told no port looks through these, after the master's default.
+    /// A slave or witness without a configured port tries these ports, which follow the master's default.
     private static let slavePorts: ClosedRange<UInt16> = 7002...7999
     private static let slowLogBytesMax = 64 << 20
-    /// For the answer to who asked for a restart.
+    /// The delay before a restart, which leaves time to send the reply to the command.
     private static let lastAnswerMs = 50
 
     private let loop: EventLoop
     private let log: NodeLog
     private let node: Node
     private let listener: Listener
-    /// In the data folder, for whoever looks after the node.
+    /// The operators' Unix socket in the data directory.
     private var operators: Listener?
     private let mysql, http: ProtocolListeners
     private let signals = Signals()
@@ -90,7 +89,7 @@ package func runNode(
         let code: Int32
     }
 
-    /// What a listener hands its sockets to, once there is a node.
+    /// Gives the listener's callbacks access to the node, which is created after the listener.
     @LoopActor private final class Door {
         weak var node: Node?
     }
@@ -107,7 +106,7 @@ package func runNode(
         do throws(MembershipFileError) {
             node = try Node(loop, threads, settings, directory, address: address.description, log: log)
         } catch {
-            // Trying again does not make a wrong list a right one.
+            // A retry cannot fix an invalid member list, so that is a usage error.
             throw StartProblem(explanation: error.description, code: error.isSystem ? ExitCode.failed : ExitCode.usage)
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(settings.tls) } catch {
@@ -129,7 +128,8 @@ package func runNode(
                 node.clients.reportShortage(of: .descriptors)
             }
         } catch {
-            log.warning("the node can't be reached by its data folder, only by its address", ["data": directory.path, "why": "\(error)"])
+            log.warning(
+                "the node can't listen on the socket in its data directory; connect by its address", ["data": directory.path, "why": "\(error)"])
         }
         let problem =
             mysql.open(node.context.isWitness ? .off : settings.mysql.listen, socket: settings.mysql.socket, besides: listener.port)
@@ -141,7 +141,8 @@ package func runNode(
             "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
     }
 
-    /// A port and a folder, both free: those asked for, or for a slave or witness that was told none the first that go together.
+    /// Binds the port and opens the data directory. A slave or witness without a configured port takes the first port for which both are
+    /// free.
     private static func claim(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: Door) throws(StartProblem) -> (
         Listener, NodeDirectory, String
     ) {
@@ -159,7 +160,7 @@ package func runNode(
                 return (listener, try open(settings, port: port), "127.0.0.1")
             } catch {
                 listener.close()
-                // Another node's folder for this port: the next port has its own.
+                // This port's default data directory belongs to another node. The next port has a different one.
                 if settings.data == nil, error.isUsage { continue }
                 throw StartProblem(explanation: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
             }
@@ -224,7 +225,7 @@ package func runNode(
     func restart() throws(ReplyError) {
         guard !node.context.isStopping else { throw ReplyError(.shuttingDown, "this node is stopping already") }
         if let obstacle = Restart.obstacle ?? obstacleInSettings() {
-            throw ReplyError(.badRequest, "the node goes on, since it would not start again: \(obstacle)")
+            throw ReplyError(.badRequest, "the node was not restarted, because it would not start again: \(obstacle)")
         }
         loop.after(milliseconds: Self.lastAnswerMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
     }
@@ -232,28 +233,28 @@ package func runNode(
     private func obstacleInSettings() -> String? {
         let new: NodeSettings
         do throws(ConfigProblems) { new = try readSettings?().get() ?? node.context.settings } catch { return error.description }
-        guard new.cluster.secret != nil || !node.context.hasSecret else { return "the nodes' secret is gone" }
+        guard new.cluster.secret != nil || !node.context.hasSecret else { return "the cluster secret is missing" }
         guard new.cluster.name == node.context.settings.cluster.name, new.id ?? node.context.id == node.context.id,
             (new.role == .witness) == node.context.isWitness
         else {
-            return "cluster.name, id or role are not those of its data folder"
+            return "cluster.name, id or role do not match its data directory"
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { return error.description }
         return nil
     }
 
-    /// A port that the node chose itself stays its own: its folder may go by it.
+    /// The arguments that keep an automatically chosen port across a restart, because the data directory may be named after it.
     private var samePort: [String] {
         let listen = node.context.settings.listen ?? NodeAddress(host: "127.0.0.1", port: 0)
         return listen.port == 0 ? ["--listen", "\(NodeAddress(host: listen.host, port: listener.port))"] : []
     }
 
-    /// Probes are answered to the end.
+    /// Stops the node. The HTTP listeners stay open, so probes are answered until the process exits.
     private func stop(_ why: String, thenStarts: Bool = false) {
         if isRestarting { return isRestarting = false }
         isRestarting = thenStarts
         if node.context.isStopping {
-            // Asked twice: somebody is in a hurry. The database dies with this process and recovers at its next start.
+            // A second stop request exits immediately. The database dies with this process and recovers at its next start.
             log.warning("stopped at once", ["signal": why])
             Self.end(ExitCode.failed)
         }
@@ -267,7 +268,7 @@ package func runNode(
         }
     }
 
-    /// The process ends, its last lines before it.
+    /// Flushes the logs and exits.
     private static func end(_ code: Int32) -> Never {
         LogWriter.standardError.flush()
         AuditLog.node.flush()
@@ -285,7 +286,7 @@ package func runNode(
         do throws(ConfigProblems) { new = try readSettings().get() } catch { throw notReloaded(error.description) }
         guard new.cluster.secret != nil || !node.context.hasSecret else {
             throw notReloaded(
-                "the nodes' secret is gone\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")")
+                "the cluster secret is missing\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")")
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { throw notReloaded(error.description) }
         let difference = NodeSettings.reloadable(from: node.context.settings, to: new)

@@ -5,30 +5,30 @@ import NodeConfig
 import NodeLogging
 import SystemIO
 
-/// The secret that nodes of one user on one machine share: made by the first that starts.
+/// The cluster secret that one user's nodes share on one machine. The first node to start creates it.
 enum SharedSecret {
-    /// Why there is none, and what to do.
+    /// The reason why no secret is available, and the remedy.
     struct Problem: Error {
         let explanation: String
     }
 
-    /// The same settings, with the secret from the file that they name; made there where it is not there yet.
+    /// Returns the settings with the secret from `cluster.secretFile`, and creates that file if it is missing.
     static func provide(_ settings: NodeSettings, log: NodeLog) throws(Problem) -> NodeSettings {
         guard settings.cluster.secret == nil, let path = settings.cluster.secretFile else { return settings }
         var settings = settings
         do {
-            if try make(path) { log.notice("the nodes' secret was made; other nodes on this machine find it there", ["file": path]) }
+            if try make(path) { log.notice("the cluster secret was created; other nodes on this machine find it there", ["file": path]) }
             settings.cluster.secret = try SecretFile.read(path)
         } catch {
             let why = (error as? SystemError).map { "\(path): \($0)" } ?? "\(error)"
             throw Problem(
-                explanation: "there is no secret by which nodes know each other, which authentication \"accounts\" needs: \(why); "
+                explanation: "there is no cluster secret, which authentication \"accounts\" needs: \(why); "
                     + "name a file with one as cluster.secretFile, the same on every node")
         }
         return settings
     }
 
-    /// False where it was there, or another node made it at the same time. Nobody sees half of it.
+    /// Creates the file atomically. Returns false if it exists, which includes another node creating it concurrently.
     private static func make(_ path: String) throws -> Bool {
         let folder = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
         guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw SystemError("mkdir") }

@@ -38,7 +38,7 @@ import SystemIO
         try context.membership.install(list)
         recordListExists()
         guard context.hasAutomaticFailover, !wasAutomatic else { return }
-        log.notice("the nodes choose their master by themselves from now on", ["voters": "\(list.configuration.voters.count)"])
+        log.notice("automatic failover is now active", ["voters": "\(list.configuration.voters.count)"])
         if node.roles.isMaster { context.neverRestartDatabase() }
     }
 
@@ -56,7 +56,7 @@ import SystemIO
         }
         switch context.membership.offered(text, to: context.identity, isFromMaster: isFromMaster) {
         case .known: break
-        case .refused(let problem): log.error("another node's list of members is wrong and was not taken", ["why": problem.explanation])
+        case .refused(let problem): log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
         case .newer(let list):
             do throws(SystemError) { try context.membership.install(list) } catch {
                 return log.error("the list of members could not be stored", ["error": "\(error)"])
@@ -106,15 +106,15 @@ import SystemIO
         }
     }
 
-    // MARK: Accidental founding
+    // MARK: Accidental bootstrap
 
-    /// A peer with this cluster's name and secret expects another data directory at this address. If this node has just founded a
-    /// cluster, its data directory was lost and that was a mistake.
+    /// Handles a peer with this cluster's name and secret that expects another data directory at this address. If this node has just
+    /// bootstrapped a cluster, it did so by mistake after losing its data directory.
     func foundExistingCluster(of peer: Frame.Hello) {
         guard case .master(let master) = node.roles.current, !context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid })
         else { return }
         let finding = """
-            a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with another data folder: \
+            a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with another data directory: \
             node \(peer.id) at \(peer.address) says so
             """
         // If nothing was written yet, nothing is lost by stopping.
@@ -122,7 +122,7 @@ import SystemIO
             return node.fail(
                 """
                 \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", "master": \
-                "\(peer.address)". To found another, stop the nodes of the old one first
+                "\(peer.address)". To bootstrap another, stop the nodes of the old one first
                 """)
         }
         guard problem == nil else { return }

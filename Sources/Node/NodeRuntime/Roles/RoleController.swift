@@ -70,7 +70,8 @@ import Telemetry
         elections.start()
         guard mayLeadUnelected else {
             if directory.state.wrote, !context.hasAutomaticFailover {
-                context.log.warning("this node was master when it ended, but does not lead unasked; see .promote", ["why": reasonNotToLead])
+                context.log.warning(
+                    "this node was master when it stopped, but does not resume that role automatically; see .promote", ["why": reasonNotToLead])
             }
             return becomeSlave()
         }
@@ -86,7 +87,7 @@ import Telemetry
         node.database.serveWithoutDatabase()
     }
 
-    /// Whether this node founds the cluster, or was the master of a cluster without automatic failover.
+    /// Whether this node bootstraps the cluster, or was the master of a cluster without automatic failover.
     private var mayLeadUnelected: Bool {
         let state = directory.state
         guard !state.gaveWay else { return false }
@@ -97,9 +98,9 @@ import Telemetry
     }
 
     private var reasonNotToLead: String {
-        if directory.mayLackWhatItSent { return "its machine went down meanwhile, and others may have more from it" }
+        if directory.mayLackWhatItSent { return "its machine went down meanwhile, and other nodes may have writes that it lost" }
         if directory.state.othersMayElect { return "nodes that don't know the last list of members may have chosen another master" }
-        return "it is no voter, or has heard of a later master"
+        return "it is not a voter, or has heard of a later master"
     }
 
     private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
@@ -169,7 +170,7 @@ import Telemetry
     func giveWay(to rival: NodeID) {
         do throws(SystemError) { try directory.keep(gaveWay: true) } catch {
             return context.log.error(
-                "this node is to give way to the others' master, but can't store it; trying again", ["master": "\(rival)", "error": "\(error)"])
+                "this node must yield to the other nodes' master, but can't store that; trying again", ["master": "\(rival)", "error": "\(error)"])
         }
         context.log.record(
             "the others were only cut off, and went on with a master of their own: this node, made master by force, gives way; "
@@ -199,7 +200,7 @@ extension RoleController: ElectionDelegate {
             guard replica.isLogKnown else { return nil }
             // Until the journal is known to match the database, it may have to be reset.
             let fits = replica.isReconciled || replica.isWaitingForVerdict || replica.databaseFailure != nil
-            // While failover is paused, only the master that it was paused for stands by itself.
+            // While failover is paused, only the master that it was paused for campaigns automatically.
             let standsByItself = context.hasAutomaticFailover && directory.state.pausedFor ?? context.id == context.id
             let candidacy = Candidacy(
                 isWanted: standsByItself || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)

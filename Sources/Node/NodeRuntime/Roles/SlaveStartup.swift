@@ -44,7 +44,8 @@ import SystemIO
             guard !context.isStopping else { return }
             switch result {
             case .success(let outcome):
-                context.log.notice("what this node wrote as master is in its journal", ["after": "\(outcome.start)", "upto": "\(outcome.end)"])
+                context.log.notice(
+                    "this node's writes as master were imported into its journal", ["after": "\(outcome.start)", "upto": "\(outcome.end)"])
                 do {
                     try directory.keep(unsettled: outcome.end)
                     done(try Replica(context, journal, snapshots), nil)
@@ -73,7 +74,7 @@ import SystemIO
     }
 
     private func retry(_ journal: Journal, _ reason: String) {
-        context.log.error("what this node wrote as master can't be brought to its journal; trying again", ["why": reason])
+        context.log.error("this node's writes as master can't be imported into its journal; trying again", ["why": reason])
         context.loop.after(milliseconds: Self.retryMs) { if !context.isStopping { importBinlog(into: journal) } }
     }
 }
