@@ -17,7 +17,7 @@ usage: scripts/faults.sh [--rounds N] [--seed S] [--short] [--keep DIR] [--only 
   --loopback     all nodes on 127.0.0.1: no partitions; as where this is not run as root
   --no-failover  don't wait for a new master before the old one comes back
 
-\$DDBNODE names a binary to test instead of building one, \$CAMPAIGN one of the campaign itself. What is done and checked: Docs/Testing.md.
+\$DDBNODE names a binary to test instead of building one, \$CAMPAIGN one of the campaign itself. What is done and checked: Docs/Internals/Testing.md.
 
 exit codes: 0 clean; 1 a check failed, or it could not be run to its end; 2 wrong command line
 TEXT

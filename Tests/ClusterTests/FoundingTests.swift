@@ -71,7 +71,7 @@ extension WholeClusters {
                 let words = "id 1 is this node's, by its node.state, and in the list it is that of another node"
                 #expect(cluster.master.logText.contains("ddbnode: the list of members in \(list) is wrong: \(words)"))
 
-                // As Docs/Operations.md has it.
+                // Follow Docs/Troubleshooting.md, "The list of members is wrong".
                 Processes.shell("mv \(list) \(list).wrong")
                 for slave in cluster.slaves { Processes.shell("mv \(slave.data) \(slave.data).before") }
                 for node in cluster.nodes { try node.launch() }

@@ -136,7 +136,7 @@ extension WholeClusters {
                 for _ in 0..<2 {
                     try slave.launch()
                     try waitUntil("it says why") { (try? slave.status("link"))?.contains("not known to be this cluster's (mine)") ?? false }
-                    #expect(try slave.status("link").hasPrefix("needs-snapshot") && slave.status("health").contains("Docs/Operations.md"))
+                    #expect(try slave.status("link").hasPrefix("needs-snapshot") && slave.status("health").contains("Docs/Troubleshooting.md"))
                     try slave.stop()
                 }
                 #expect(try server.root("SELECT id FROM mine.t") == "7")

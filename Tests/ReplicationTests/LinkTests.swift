@@ -315,7 +315,7 @@ private func wire(_ frame: Frame) throws -> Frame {
                 Issue.record("id \(id) was taken")
                 return
             }
-            #expect(refusal.reason == .idTaken && refusal.explanation.contains("Docs/Operations.md"))
+            #expect(refusal.reason == .idTaken && refusal.explanation.contains("Docs/Troubleshooting.md"))
         }
     }
 }

@@ -32,7 +32,7 @@ import Testing
             _ = try Membership(path: path, own: own)
             Issue.record("taken")
         } catch {
-            #expect("\(error)".contains(path) && "\(error)".contains(explanation) && "\(error)".contains("Docs/Operations.md"), "\(error)")
+            #expect("\(error)".contains(path) && "\(error)".contains(explanation) && "\(error)".contains("Docs/Troubleshooting.md"), "\(error)")
             #expect(!error.isSystem)
         }
     }

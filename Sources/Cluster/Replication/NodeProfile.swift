@@ -88,5 +88,5 @@ extension LinkRefusal {
     static let earlyRelease: LinkRefusal = LinkRefusal(
         .badFrame,
         "one of these two nodes runs a ddbnode build older than 0543cd3, which cannot be in a cluster with later releases: "
-            + "stop all nodes, upgrade all of them, and start them again (Docs/Operations.md, \"Upgrading ddbnode\")")
+            + "stop all nodes, upgrade all of them, and start them again (Docs/Upgrading.md, \"Upgrading ddbnode\")")
 }

@@ -154,7 +154,7 @@ package struct ReceiverMachine: Sendable {
                     .idTaken,
                     """
                     the master, node \(challenge.master), gave this node the id \(welcome.id), which is another node's: its list of members is wrong; \
-                    stop all nodes and see "The list of members is wrong" in Docs/Operations.md
+                    stop all nodes and see "The list of members is wrong" in Docs/Troubleshooting.md
                     """))
         }
         state = .joined

@@ -84,7 +84,7 @@ import TableChecksums
                 done(
                     """
                     the external database holds databases that are not known to be this cluster's (\(some)), and a snapshot would replace them: \
-                    move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, "Rebuilding a slave")
+                    move them elsewhere, or fill it by hand (Docs/Troubleshooting.md, "Loading a slave by hand")
                     """)
             } catch {
                 done("the external server's databases can't be listed: \(error)")

@@ -11,7 +11,7 @@ package struct MembershipFileError: Error, CustomStringConvertible {
     package var isSystem: Bool { if case .system = problem { true } else { false } }
 
     package var description: String {
-        let remedy = "stop all nodes of this cluster and see \"The list of members is wrong\" in Docs/Operations.md"
+        let remedy = "stop all nodes of this cluster and see \"The list of members is wrong\" in Docs/Troubleshooting.md"
         switch problem {
         case .unreadable: return "\(path) is not a list of members: restore the file; or \(remedy)"
         case .damaged(let why):

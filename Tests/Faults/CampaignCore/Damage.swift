@@ -15,7 +15,7 @@ package struct Damage: Equatable, Sendable, CustomStringConvertible {
         case gone
     }
 
-    /// As Docs/Operations.md has it.
+    /// The recovery procedures of Docs/Troubleshooting.md, "A state file is damaged".
     package enum WayOut: Sendable {
         /// The node mends it by itself.
         case none

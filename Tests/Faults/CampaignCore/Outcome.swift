@@ -12,7 +12,7 @@ package enum Outcome: String, Sendable, CaseIterable {
         self = Self.refusals.contains(code) || message.contains("was not run") ? .refused : .unknown
     }
 
-    /// Codes that a statement gets only in the place of being run (Docs/ClientProtocol.md), and MariaDB's own that undo the statement
+    /// Codes that a statement gets only in the place of being run (Docs/TextProtocol.md, "Error codes"), and MariaDB's own that undo the statement
     /// before it could be written anywhere.
     private static let refusals: Set<String> = [
         "NOT-MASTER", "NOT-READY", "MASTER-UNREACHABLE", "DATABASE-DOWN", "POOL-EXHAUSTED", "TOO-MANY-CONNECTIONS", "SHUTTING-DOWN", "STALE-READ",

@@ -7,7 +7,7 @@ package import ClusterModel
 ///        └──────────────── a later epoch, majority silent, resigned ────────────┘
 ///
 /// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist` before the next
-/// action. The "failover rules" that comments in this target cite by number are listed in Docs/Failover.md.
+/// action. The "failover rules" that comments in this target cite by number are in Docs/Internals/Consensus.md, "The rules".
 package struct Election: Sendable {
     package enum Action: Equatable, Sendable {
         /// Write the state durably before performing any later action.
