@@ -196,12 +196,12 @@ let tools: [Target] = [
     module("Tests/Benchmarks/LoadGeneratorCore", []),
     program("Tests/Simulator/Simulate", ["Simulation"], named: "simulate"),
     pure("Tests/Simulator/Simulation", ["ClusterModel", "Consensus"], settings: simulated),
-    program("Tests/Faults/Campaign", ["ArgumentParser", "CampaignCore", "CampaignHarness", "ClusterModel"], named: "campaign"),
+    program("Tests/Faults/Campaign", ["ArgumentParser", "CampaignCore", "ClusterHarness", "ClusterModel"], named: "campaign"),
     pure("Tests/Faults/CampaignCore", ["Consensus"]),
-    module("Tests/Faults/CampaignHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
+    module("Tests/ClusterHarness", ["CMariaDB", "CSystem", "ClusterModel", "EventLoop", "TLS", "TextProtocol"]),
     program(
         "Tests/Compatibility/ServerSuite/Suite",
-        ["ArgumentParser", "CMariaDB", "CampaignHarness", "ClusterModel", "LocalDatabase", "MariaDBServer", "SuiteCore", "TextProtocol"],
+        ["ArgumentParser", "CMariaDB", "ClusterHarness", "ClusterModel", "LocalDatabase", "MariaDBServer", "SuiteCore", "TextProtocol"],
         named: "suite"),
     pure("Tests/Compatibility/ServerSuite/SuiteCore", []),
 ]
@@ -226,7 +226,8 @@ let testTargets: [Target] = [
     tests("Tests/CampaignTests", ["CampaignCore"]),
     tests("Tests/ClusterModelTests", ["ClusterModel"]),
     tests(
-        "Tests/ClusterTests", ["CMariaDB", "CSystem", "ClusterModel", "Digests", "MySQLProtocol", "Replication", "TextProtocol"], runs: ["ddbnode"]),
+        "Tests/ClusterTests", ["CMariaDB", "ClusterHarness", "ClusterModel", "Digests", "MySQLProtocol", "Replication", "TextProtocol"],
+        runs: ["ddbnode"]),
     tests(
         "Tests/CompatibilityTests",
         [

@@ -1,3 +1,4 @@
+import ClusterHarness
 import FoundationEssentials
 import Glibc
 import Testing
@@ -39,7 +40,7 @@ extension WholeClusters {
                 for value in 10...13 { try client.ok("INSERT INTO d.t VALUES (\(value))") }
                 try old.launch()
                 try old.waitUntilServing()
-                for node in cluster.nodes { #expect(try node.connect().refused("WAIT-TIMEOUT", ".wait \(gtid) 20000").contains("taken back")) }
+                for node in cluster.nodes { #expect(try node.connect().refused("WAIT-TIMEOUT", ".wait \(gtid) 20000").contains("rolled back")) }
             }
         }
 

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -118,7 +119,7 @@ extension WholeClusters {
                     kill(database, SIGCONT)
                     try cluster.requireSameEverywhere()
                 }
-                #expect(!slave.logText.contains("can't be read"), "\(slave.logText)")
+                #expect(!slave.logText.contains("cannot read the latest time"), "\(slave.logText)")
             }
         }
 

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -141,14 +142,14 @@ extension WholeClusters {
                 let slave = cluster.slave(1)
                 try slave.stop()
                 let path = "\(slave.data)/\(name)"
-                let text = try #require(Processes.text(ofFile: path))
+                let text = try #require(Files.text(path))
                 for damaged in [text.replacing("voter", with: "vnter").replacing("uuid=", with: "uvid="), String(text.dropLast(1)), nil] {
                     if let damaged { try Processes.write(damaged, to: path) } else { unlink(path) }
                     try slave.launch()
                     #expect(try slave.waitForEnd() != 0)
                     #expect(slave.logText.contains("\(path)") && slave.logText.contains("is damaged"), "\(slave.logText)")
                 }
-                try Processes.write(name == "members" ? Processes.text(ofFile: "\(cluster.master.data)/members") ?? "" : text, to: path)
+                try Processes.write(name == "members" ? Files.text("\(cluster.master.data)/members") ?? "" : text, to: path)
                 try slave.launch()
                 try slave.waitUntilServing()
             }

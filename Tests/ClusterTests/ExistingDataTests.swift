@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 extension WholeClusters {
@@ -10,7 +11,7 @@ extension WholeClusters {
             let server = try ExternalServer(cluster, "former-\(node.name)", options)
             try server.root("DROP DATABASE ddbnode; \(shop); SHUTDOWN")
             let files = "\(cluster.root)/former-\(node.name)/mariadb"
-            try waitUntil("the server stops") { Processes.text(ofFile: "\(files)/mariadb.pid") == nil }
+            try waitUntil("the server stops") { Files.text("\(files)/mariadb.pid") == nil }
             #expect(Processes.shell("rm -r \(node.data)/mariadb \(files)/ddbnode.log-origin && mv \(files) \(node.data)/mariadb").code == 0)
         }
 
@@ -99,7 +100,7 @@ extension WholeClusters {
             let cluster = try Cluster()
             defer { cluster.remove() }
             let manual = #filePath.split(separator: "/").dropLast(3).map { "/\($0)" }.joined() + "/Docs/ExistingDatabases.md"
-            let grants = try #require(Processes.text(ofFile: manual)).matches(of: /(?m)^GRANT [^;`]* TO ddbnode@localhost[^;]*;/).map { String($0.0) }
+            let grants = try #require(Files.text(manual)).matches(of: /(?m)^GRANT [^;`]* TO ddbnode@localhost[^;]*;/).map { String($0.0) }
             try #require(grants.count == 2)
             let servers = try [1, 2].map { try ExternalServer(cluster, "db\($0)", ExternalServer.right + ["--server-id=9\($0)"]) }
             for (name, server) in zip(["master", "slave"], servers) {

@@ -1,3 +1,4 @@
+import ClusterHarness
 import ClusterModel
 import Glibc
 import Testing
@@ -250,7 +251,7 @@ extension WholeClusters {
                     try client.refused("CONNECTION-LOST", "INSERT INTO d.t (v) VALUES ('x')")
                     #expect(try client.value("SELECT COUNT(*) FROM d.t") == "0", "reads go on")
                 }
-                #expect(slave.logText.contains("what answers at 127.0.0.1:\(port) does not tell what the session holds"))
+                #expect(slave.logText.contains("the peer at 127.0.0.1:\(port) does not follow the forwarding protocol"))
                 #expect(slave.memory < 300 << 20, "\(slave.memory)")
             }
         }

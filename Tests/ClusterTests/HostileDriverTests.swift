@@ -1,3 +1,4 @@
+import ClusterHarness
 import Digests
 import Foundation
 import MySQLProtocol

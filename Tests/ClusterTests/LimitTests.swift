@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 import TextProtocol
@@ -102,15 +103,18 @@ extension WholeClusters {
                     return client
                 }
                 #expect(node.memory - before < 150 << 20, "grown by \((node.memory - before) >> 20) MB")
-                #expect(try clients[199].reply().error?.code == "MEMORY-LIMIT")
+                // Which requests are refused depends on the order in which the node reads them.
+                let lines = stride(from: 1, to: clients.count, by: 2).map { clients[$0] }
+                let refused = try waitFor("a refusal") { lines.last { $0.unreadBytes > 0 } }
+                #expect(try refused.reply().error?.code == "MEMORY-LIMIT")
                 #expect(try node.connect().value("SELECT 1") == "1")
                 #expect(try node.status("health").contains("limits.allRequestBytes"))
                 // The rest of it is skipped, and the connection goes on.
-                try clients[199].send("\nSELECT 2\n")
-                #expect(try clients[199].reply().rows == [["2"]])
-                for client in clients.dropLast() { client.close() }
+                try refused.send("\nSELECT 2\n")
+                #expect(try refused.reply().rows == [["2"]])
+                for client in clients where client !== refused { client.close() }
                 let long = String(repeating: "y", count: 4_000_000)
-                try waitUntil("a long one is served again") { try clients[199].run("SELECT LENGTH('\(long)')").rows == [["4000000"]] }
+                try waitUntil("a long one is served again") { try refused.run("SELECT LENGTH('\(long)')").rows == [["4000000"]] }
             }
         }
 

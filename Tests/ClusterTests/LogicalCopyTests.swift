@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -79,7 +80,7 @@ extension WholeClusters {
         private func holdLoad(_ slave: NodeProcess, _ server: ExternalServer) throws {
             let login = "--defaults-file=\(slave.data)/mariadb.copying/login.cnf"
             let pid = try waitFor("it is loaded", within: 60) {
-                Processes.all().first { Processes.text(ofFile: "/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(login)) ?? false }
+                Processes.all().first { Files.text("/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(login)) ?? false }
             }
             try waitUntil("a part is there") {
                 try Processes.hold(pid)

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Dispatch
 import Glibc
 import Synchronization

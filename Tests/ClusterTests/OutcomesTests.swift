@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 extension WholeClusters {
@@ -61,6 +62,12 @@ extension WholeClusters {
         @Test func `a clock that is set two days forward ends no id`() throws {
             try Cluster.runForOutcomes { cluster, client in
                 try client.ok(under: "a:1", "INSERT INTO d.t (v) VALUES (1)")
+                // A master deletes expired rows soon after its start and then once a minute. The rows are changed between the two.
+                try cluster.master.root("INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('expired', 1)")
+                try cluster.master.stop()
+                try cluster.master.launch()
+                try cluster.master.waitUntilServing()
+                try waitUntil("the expiry has run") { try cluster.master.connect().outcome("expired") == "none" }
                 try cluster.master.root("UPDATE ddbnode.outcomes SET at_ms = at_ms - 172800000")
                 try cluster.master.root("INSERT INTO ddbnode.outcomes (id, at_ms) SELECT 'old', MIN(at_ms) - 86500000 FROM ddbnode.outcomes")
                 try cluster.waitForSlaves()

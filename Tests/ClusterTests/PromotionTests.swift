@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -89,12 +90,12 @@ extension WholeClusters {
                 try old.connect().ok("CREATE DATABASE d")
                 try old.connect().ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 let state = old.data + "/node.state"
-                #expect(Processes.text(ofFile: state)?.contains("ahead=yes\n") ?? false, "slaves get it before the disk has it")
+                #expect(Files.text(state)?.contains("ahead=yes\n") ?? false, "slaves get it before the disk has it")
                 for node in cluster.nodes { node.kill() }
                 old.settings["failover"] = #"{"mode": "manual"}"#
                 try old.launch()
                 try waitUntil("it goes on") { (try? old.connect().ok(".role").word("role")) == "master" }
-                #expect(Processes.text(ofFile: state)?.contains("ahead=yes\n") == false, "the machine runs on, so the disk has it by now")
+                #expect(Files.text(state)?.contains("ahead=yes\n") == false, "the machine runs on, so the disk has it by now")
                 old.kill()
                 // Its first line is a checksum, which files of earlier releases lack.
                 let changed = Processes.shell("sed -i -e 1d -e s/^boot=.*/boot=an-earlier-one/ \(state) && echo ahead=yes >> \(state)")

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -50,7 +51,7 @@ extension WholeClusters {
                 try client.ok("INSERT INTO d.t VALUES (6, 6)")
                 try cluster.requireSameEverywhere()
                 #expect(slave.logText.contains("can't apply what its master could") && slave.logText.contains("error_number=\(damage.error)"))
-                let record = try #require(Processes.text(ofFile: slave.data + "/audit.log"))
+                let record = try #require(Files.text(slave.data + "/audit.log"))
                 #expect(record.contains("can't apply what its master could"))
                 #expect(!(slave.logText + record).contains("987654321"), "a value, which could be a password")
                 try waitUntil("it is well") { try slave.status("health").contains("All is well") }

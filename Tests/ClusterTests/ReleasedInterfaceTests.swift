@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 extension WholeClusters {
@@ -5,7 +6,7 @@ extension WholeClusters {
     @Suite struct ReleasedInterfaces {
         private func golden(_ name: String) throws -> [String] {
             let tests = #filePath.split(separator: "/").dropLast(2).map { "/\($0)" }.joined()
-            return try #require(Processes.text(ofFile: "\(tests)/CompatibilityTests/Golden/0543cd3/\(name)")).split(separator: "\n").map(String.init)
+            return try #require(Files.text("\(tests)/CompatibilityTests/Golden/0543cd3/\(name)")).split(separator: "\n").map(String.init)
         }
 
         @Test func `every flag is offered`() throws {

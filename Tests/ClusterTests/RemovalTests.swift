@@ -1,3 +1,4 @@
+import ClusterHarness
 import Replication
 import Testing
 
@@ -26,7 +27,7 @@ extension WholeClusters {
                     let client = try node.connect()
                     for sql in ["SELECT * FROM d.t", "INSERT INTO d.t VALUES (2)", "BEGIN", ".outcome x"] {
                         let words = try client.refused("REMOVED", sql)
-                        #expect(words.contains("empty its data folder (\(node.data))"), "\(words)")
+                        #expect(words.contains("empty its data directory (\(node.data))"), "\(words)")
                     }
                     try client.ok(".ping")
                     #expect(try node.status("health").contains("removed"))
@@ -54,7 +55,7 @@ extension WholeClusters {
                 defer { liar.stop() }
                 try waitUntil("it was told so") { slave.logText.contains("you were removed") }
                 try slave.connect().ok("SELECT 1")
-                #expect(Processes.text(ofFile: slave.data + "/node.state")?.contains("removed=yes") == false)
+                #expect(Files.text(slave.data + "/node.state")?.contains("removed=yes") == false)
             }
         }
     }

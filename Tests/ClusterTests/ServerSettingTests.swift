@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 /// Settings for a private database with these options, which are members of a JSON object.

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 /// Every test of the tier: one after another, since each has servers of its own on shared cores.

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -84,7 +85,7 @@ extension WholeClusters {
                 for node in others {
                     try waitUntil("\(node.name) tells of it") { try node.connect().rows(".events").contains { $0.contains("node 2 fell silent") } }
                 }
-                try waitUntil("the command has run") { Processes.text(ofFile: next.home + "/told")?.contains(#""event":"failover""#) ?? false }
+                try waitUntil("the command has run") { Files.text(next.home + "/told")?.contains(#""event":"failover""#) ?? false }
                 #expect(next.metric("failovers_total") == 1)
                 try master.launch()
                 try waitUntil("all of it is told, once") {
@@ -126,7 +127,7 @@ extension WholeClusters {
                 #expect(counts("SELECT v FROM d.t WHERE id > ?") == ["2 200 0 400 200 0"])
                 #expect(slave.metric(#"statement_duration_seconds_count{class="write"}"#) == 3)
                 try waitUntil("it is in the slow log") {
-                    Processes.text(ofFile: slave.data + "/slow.log")?.contains(#""SELECT SLEEP (?), ?""#) ?? false
+                    Files.text(slave.data + "/slow.log")?.contains(#""SELECT SLEEP (?), ?""#) ?? false
                 }
 
                 for sql in ["BEGIN", "DELETE FROM d.t WHERE id = 1"] { try holder.ok(sql) }
@@ -226,7 +227,7 @@ extension WholeClusters {
                 try waitUntil("it is told") { try master.status("health").contains("The slow log can't be written") }
                 unlink(path)
                 try waitUntil("it is over") { try !master.status("health").contains("slow log") }
-                #expect(Processes.text(ofFile: path)?.contains("lines are missing") == true)
+                #expect(Files.text(path)?.contains("lines are missing") == true)
 
                 master.kill()
                 #expect(try killed("INSERT INTO d.t VALUES (1)", on: slave, waitingFor: "master") == "1317")

@@ -91,7 +91,7 @@ import Testing
         #expect(run(ConsoleOptions(place: .address(node.address), statements: [""], user: "app", password: "two words")).code == 0)
         let refused = run(ConsoleOptions(place: .address(node.address), statements: ["SELECT 1"], user: "app", password: "x"))
         #expect(refused.code == 1)
-        #expect(refused.errors == "\(node.address) does not let app in: AUTH wrong user or password\n")
+        #expect(refused.errors == "\(node.address) rejected the login of app: AUTH wrong user or password\n")
         #expect(!node.requests.contains("SELECT 1"))
     }
 
@@ -117,7 +117,7 @@ import Testing
         let node = try CannedNode { _ in "HTTP/1.1 400 Bad Request\n" }
         defer { node.stop() }
         let result = run(ConsoleOptions(place: .address(node.address), statements: ["SELECT 1"]))
-        #expect(result.code == 1 && result.errors.contains("no node: it says 'HTTP/1.1 400 Bad Request'"))
+        #expect(result.code == 1 && result.errors.contains("not a ddbnode node: it sent 'HTTP/1.1 400 Bad Request'"))
     }
 
     @Test func `leaving ends a script`() throws {

@@ -56,6 +56,14 @@ import Testing
         #expect(session.send("BEGIN") == [.written])
     }
 
+    @Test func `the statements after a BEGIN that was refused because of a loss do not run under autocommit`() {
+        var session = SimulatedSession(.master)
+        session.send("SET @a = 1")
+        session.changeRole()
+        for sql in ["BEGIN", insert] { #expect(session.send(sql).map(\.error?.code) == [.node(.connectionLost)]) }
+        #expect(session.runs.count == 1)
+    }
+
     @Test func `a statement that cannot have had an effect is sent again, and a write is not`() {
         for (sql, runs) in [("BEGIN", 2), (insert, 1)] {
             var session = SimulatedSession(.slave)

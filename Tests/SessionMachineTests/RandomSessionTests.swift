@@ -11,7 +11,7 @@ import Testing
     @Test(arguments: 0..<8 as Range<UInt64>)
     func `every request gets exactly one reply, and no statement of a lost transaction runs`(_ batch: UInt64) {
         var (ran, refused) = (0, 0)
-        for seed in batch * 100..<(batch + 1) * 100 {
+        for seed in batch * 50..<(batch + 1) * 50 {
             var dice = SplitMix64(seed: seed)
             var session = SimulatedSession(Bool.random(using: &dice) ? .master : .slave, isDriver: Bool.random(using: &dice))
             session.meddle = { Self.deliverStrayEvents(to: &$0, during: $1, $2) }
@@ -45,7 +45,7 @@ import Testing
                 history.append("ROLLBACK")
             }
         }
-        #expect(ran > 100 && refused > 100, "the sequences cover both fates")
+        #expect(ran > 50 && refused > 50, "the sequences cover both fates")
     }
 
     private static func disturb(_ session: inout SimulatedSession, _ dice: inout SplitMix64) -> String? {

@@ -126,7 +126,7 @@ package import Telemetry
     private func tick() {
         guard !isStopped else { return }
         defer { schedule() }
-        guard let standing = host.standing, mayPromise() else { return }
+        guard let standing = host.standing, ensureHardStateStored() else { return }
         // Without automatic failover no node would succeed this leader, so it stays. Reads and writes have their own quorum checks.
         if election.isLeader, !context.hasAutomaticFailover { return }
         perform(election.ticked(nowMs: EventLoop.nowMs(), standing: standing))
@@ -189,7 +189,7 @@ package import Telemetry
     }
 
     /// Retries a failed write of the epoch and vote. Returns whether they are on disk.
-    package func mayPromise() -> Bool { isStored || keep(election.hardState) }
+    package func ensureHardStateStored() -> Bool { isStored || keep(election.hardState) }
 
     private func send(_ request: ElectionRequest, to id: NodeID) {
         ask(id, request) { [weak self] replies in for reply in replies ?? [] { self?.received(reply, from: id) } }
@@ -254,7 +254,7 @@ package import Telemetry
     }
 
     /// Whether this node should ignore a master that was promoted by force, because the remaining nodes have a leader or are electing one.
-    private var goesOnWithoutForced: Bool {
+    private var ignoresForcedMaster: Bool {
         guard context.hasAutomaticFailover, !context.membership.list.isForced else { return false }
         return leader != nil || ledMs.map { EventLoop.nowMs() - $0 < 5 * electionTimeoutMs } ?? false
     }
@@ -279,7 +279,7 @@ package import Telemetry
         let now = EventLoop.nowMs()
         switch ask {
         case .vote(let request):
-            guard let standing = host.standing, mayPromise() else { return [] }
+            guard let standing = host.standing, ensureHardStateStored() else { return [] }
             return perform(election.received(request, from: id, nowMs: now, standing: standing), answering: id)
         case .timeoutNow(let epoch):
             guard let standing = host.standing(isAsked: true) else { return [] }
@@ -288,7 +288,7 @@ package import Telemetry
             loss.handedOver(waitedMs: Int(waitedMs), trouble: trouble, nowMs: now)
             return []
         case .leads(let epoch, let byForce):
-            if byForce, leader != id, goesOnWithoutForced { return [] }
+            if byForce, leader != id, ignoresForcedMaster { return [] }
             // A forced master gives way only after the others have led for a while (see `ForcedLeadership`). Until then it does not reply.
             if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isForced { return [] }
             if epoch >= election.epoch { perform(election.heardLeader(id, epoch: epoch, nowMs: now)) }
@@ -297,7 +297,7 @@ package import Telemetry
         case .record(let record):
             // The record comes from the leader of this epoch, or of a later one that this node has not heard of yet.
             perform(election.heardLeader(id, epoch: record.epoch, nowMs: now))
-            guard record.epoch == election.epoch, context.isWitness, mayPromise() else { return [.epoch(election.epoch)] }
+            guard record.epoch == election.epoch, context.isWitness, ensureHardStateStored() else { return [.epoch(election.epoch)] }
             return [.epoch(election.epoch)] + (host.keep(record).map { [.record($0)] } ?? [])
         case .standing:
             // The requester may have moved, and may not know the other members' addresses, so include the member list.

@@ -320,7 +320,7 @@ import SystemIO
         heardLeader()
         guard channel === current else { return }
         // Store the epoch first. If a crash made this node forget it, an earlier master could truncate what the node acknowledged in it.
-        guard host.elections.mayPromise() else { return lost("the epoch can't be stored") }
+        guard host.elections.ensureHardStateStored() else { return lost("the epoch can't be stored") }
         follower.joined()
     }
 

@@ -9,7 +9,7 @@ final class HTTPConnection: ChannelHandler {
     /// Above this limit, a connection of the host with the most connections is closed.
     private static let countMax = 256
     /// The lower limit that applies while connections use the node's reserved file descriptors.
-    private static let countMaxInWant = 8
+    private static let countMaxDuringShortage = 8
 
     let channel: Channel
     /// Cancels the work for the current request.
@@ -30,7 +30,7 @@ final class HTTPConnection: ChannelHandler {
     func renewDeadline() {
         liftDeadline()
         guard channel.isOpen else { return }
-        let most = DescriptorReserve.has(channel.descriptor) ? Self.countMaxInWant : Self.countMax
+        let most = DescriptorReserve.has(channel.descriptor) ? Self.countMaxDuringShortage : Self.countMax
         service.httpConnections.enter(self, of: host, slotsMax: most) { [channel] _ in channel.close() }
     }
 

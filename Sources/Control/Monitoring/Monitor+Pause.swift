@@ -17,13 +17,13 @@ extension Monitor {
     /// Ends this node's pause if the master is not paused. Call this every few seconds.
     func checkPause() {
         guard context.directory.state.pausedFor != nil, let master = others.first(where: { $0.id == host.elections.leader }) else {
-            return pauseDoubts = 0
+            return pauseMismatches = 0
         }
         line(to: master).askOnce(.monitoring(.report), milliseconds: Self.reportMs) { [self] rows in
             let isOver = rows.flatMap { NodeReport(rows: $0) }.map { $0.isMaster && !$0.isPaused } ?? false
-            pauseDoubts = isOver ? pauseDoubts + 1 : 0
+            pauseMismatches = isOver ? pauseMismatches + 1 : 0
             // One mismatch is not enough, because the master may not have received the pause yet.
-            if pauseDoubts > 1 { _ = host.keep(pausedFor: nil) }
+            if pauseMismatches > 1 { _ = host.keep(pausedFor: nil) }
         }
     }
 }

@@ -30,7 +30,7 @@ package import Telemetry
     var absent: [NodeID: Int] = [:]
     var met: Set<NodeID> = []
     /// The number of consecutive checks in which this node was paused and its master was not.
-    var pauseDoubts = 0
+    var pauseMismatches = 0
     private var timeline = Timeline()
     private let startedMs = Int(WallClock.milliseconds())
 

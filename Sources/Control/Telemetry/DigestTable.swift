@@ -12,20 +12,20 @@ package struct DigestTable: Sendable {
     }
 
     private var entries: [Entry] = []
-    private var placeOfText: [String: Int] = [:]
+    private var indexByText: [String: Int] = [:]
     /// Several shapes can map to one text, because lists of different lengths have different shapes.
-    private var placeOfShape: [UInt64: Int] = [:]
+    private var indexByShape: [UInt64: Int] = [:]
 
     package init() {}
 
     /// - Parameter text: returns the statement without its literals. It is called only for a new shape.
     package mutating func add(_ run: StatementRun, shape: UInt64, text: () -> String) {
-        if let place = placeOfShape[shape] { return entries[place].tally.add(run) }
+        if let place = indexByShape[shape] { return entries[place].tally.add(run) }
         let text = text()
-        if entries.count >= Self.countMax, placeOfText[text] == nil { keepHeavier() }
-        if placeOfShape.count >= Self.shapesMax { placeOfShape = [:] }
+        if entries.count >= Self.countMax, indexByText[text] == nil { evictLighterHalf() }
+        if indexByShape.count >= Self.shapesMax { indexByShape = [:] }
         let place = place(of: text)
-        placeOfShape[shape] = place
+        indexByShape[shape] = place
         entries[place].tally.add(run)
     }
 
@@ -39,15 +39,15 @@ package struct DigestTable: Sendable {
     }
 
     private mutating func place(of text: String) -> Int {
-        if let place = placeOfText[text] { return place }
-        placeOfText[text] = entries.count
+        if let place = indexByText[text] { return place }
+        indexByText[text] = entries.count
         entries.append(Entry(text: text))
         return entries.count - 1
     }
 
-    private mutating func keepHeavier() {
-        (entries, placeOfText, placeOfShape) = (heaviest(Self.countMax / 2), [:], [:])
-        for (place, entry) in entries.enumerated() { placeOfText[entry.text] = place }
+    private mutating func evictLighterHalf() {
+        (entries, indexByText, indexByShape) = (heaviest(Self.countMax / 2), [:], [:])
+        for (place, entry) in entries.enumerated() { indexByText[entry.text] = place }
     }
 
     private func heaviest(_ count: Int) -> [Entry] { Array(entries.sorted { $0.tally.durations.totalUs > $1.tally.durations.totalUs }.prefix(count)) }

@@ -24,16 +24,16 @@ package struct NodeMetrics: Sendable {
     /// The metrics in Prometheus' text format.
     package var text: String {
         var out = Exposition()
-        tellNode(&out)
-        tellReplication(&out)
-        tellChanges(&out)
-        tellClients(&out)
+        writeNodeMetrics(&out)
+        writeReplicationMetrics(&out)
+        writeFailoverMetrics(&out)
+        writeClientMetrics(&out)
         return out.text
     }
 
     private func label(_ name: String, _ value: String) -> String { Exposition.label(name, value) }
 
-    private func tellNode(_ out: inout Exposition) {
+    private func writeNodeMetrics(_ out: inout Exposition) {
         let identity = [label("cluster", cluster), label("node", "\(node.id)"), label("version", DDBVersion.text)]
         out.gauges("info", "The node's identity; always 1.", [(identity.joined(separator: ","), 1)])
         out.gauges(
@@ -54,7 +54,7 @@ package struct NodeMetrics: Sendable {
         out.counters("event_command_failures", "Events for which events.command failed, or was not run.", [("", measures.commandsFailed)])
     }
 
-    private func tellReplication(_ out: inout Exposition) {
+    private func writeReplicationMetrics(_ out: inout Exposition) {
         out.gauge("applied_sequence", "The sequence number of the last applied transaction.", node.isServing && !node.isWitness ? sequence : nil)
         out.flag("master_heard", "Whether a slave or witness is in contact with its master.", node.isMaster ? nil : node.hearsMaster)
         out.flag("apply_failed", "Whether the database failed to apply a transaction.", node.state == .applyFailed)
@@ -73,7 +73,7 @@ package struct NodeMetrics: Sendable {
         out.counters("snapshot_failures", "Snapshots that failed.", [("", measures.snapshotsFailed)])
     }
 
-    private func tellChanges(_ out: inout Exposition) {
+    private func writeFailoverMetrics(_ out: inout Exposition) {
         out.gauge("epoch", "The current epoch, which increases with every election.", node.epoch)
         out.gauges("member_up", "On the master: whether the member is reachable.", members.map { (label("member", $0.id), $0.isUp ? 1 : 0) })
         out.gauge("failures_tolerated", "On the master: how many more nodes may fail without writes stopping.", node.tolerated)
@@ -86,7 +86,7 @@ package struct NodeMetrics: Sendable {
         out.counters("transactions_taken_back", "Transactions truncated from the log because the new master lacked them.", [("", measures.takenBack)])
     }
 
-    private func tellClients(_ out: inout Exposition) {
+    private func writeClientMetrics(_ out: inout Exposition) {
         let all = loops.reduce(into: LoopCounters()) { $0.add($1.measures) }
         let groups = StatementGroup.allCases.map { (label("class", $0.word), all.statements[$0.rawValue]) }
         out.histograms("statement_duration", "The latency of clients' statements, until the end of the reply.", groups.map { ($0, $1.durations) })

@@ -40,7 +40,7 @@ import TLS
 
     private static let externalRetryMs = 1000
     private static let patienceMs = 1500
-    private static let startTellsMs = 5000
+    private static let slowStartLogIntervalMs = 5000
     /// The connections reserved on a private server: a binlog reader for each of 256 links, the node's own, and those that are still
     /// closing.
     private static let ownConnections = 384
@@ -259,7 +259,7 @@ import TLS
     /// Logs periodically during a slow start, so that a long crash recovery is not mistaken for a hung node.
     private func logSlowStart(_ pid: Int32) {
         startingPID = pid
-        loop.after(milliseconds: Self.startTellsMs) { [weak self] in
+        loop.after(milliseconds: Self.slowStartLogIntervalMs) { [weak self] in
             guard let self, self.startingPID == pid, !self.isStopped else { return }
             self.log.warning("the database is still starting; see mariadb.log in the data directory", ["pid": "\(pid)"])
             self.logSlowStart(pid)

@@ -151,7 +151,7 @@ extension Node: SessionDelegate {
 
 extension Node: MasterDelegate {
     var unauthenticated: PreAuthConnectionLimiter { peers.unauthenticated }
-    var transactionIDs: any TransactionIDKeeper { clients.upkeep }
+    var transactionIDs: any TransactionIDKeeper { clients.outcomeMaintenance }
     var clusterProblem: String? { reporter.health.problem }
     var localProblem: String? { reporter.localProblem }
     var readAvailabilityHint: String { reporter.servesReads ? "; reads still work here" : "" }

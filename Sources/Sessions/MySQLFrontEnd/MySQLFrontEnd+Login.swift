@@ -107,7 +107,7 @@ extension MySQLFrontEnd {
         session.allowMultipleStatements(capabilities.contains(.multiStatements))
         replies.tracking = SessionTracking()
         var ready = ReplyEncoding(kind: .done, sequence: sequence)
-        ready.endsWithFailure = true
+        ready.closesOnError = true
         ready.info = certificateProof()
         ahead.append((.begin(Self.options(capabilities, collation), isDriver: true), database == nil ? ready : .nothing))
         if let database { ahead.append((.sql(SQLText.use(database)), ready)) }

@@ -107,7 +107,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private func readFile() {
         do throws(PacketError) {
             while replies.awaitsFile, let (part, sequence) = try packets.next({ ([UInt8]($0), $1) }) {
-                replies.fileCame(isLast: part.isEmpty, sequence: sequence)
+                replies.filePartReceived(isLast: part.isEmpty, sequence: sequence)
                 session.received(file: part)
             }
         } catch {
@@ -271,7 +271,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         packets = PacketReader(payloadBytesMax: 0)
         closeStatements()
         var last = ReplyEncoding.result
-        last.endsWithFailure = true
+        last.closesOnError = true
         replies.expect(last)
         return true
     }

@@ -70,7 +70,7 @@ final class MySQLReplies: ReplySink {
         passesRows = false
         (hasBegun, isInRows, isWithinRow, owesEOF, firstRow, text, refusal) = (false, false, false, false, nil, [], nil)
         guard !shapes.isEmpty else { return }
-        if shapes.removeFirst().endsWithFailure, compression == nil, capabilities.contains(.compression) { compression = CompressedStream(channel) }
+        if shapes.removeFirst().closesOnError, compression == nil, capabilities.contains(.compression) { compression = CompressedStream(channel) }
     }
 
     func send(_ payload: [UInt8]) { payload.withUnsafeBytes { send($0) } }
@@ -219,7 +219,7 @@ final class MySQLReplies: ReplySink {
     }
 
     /// Records that a part of the file arrived with this sequence number.
-    func fileCame(isLast: Bool, sequence: UInt8) {
+    func filePartReceived(isLast: Bool, sequence: UInt8) {
         awaitsFile = !isLast
         self.sequence = sequence &+ 1
     }
@@ -282,7 +282,7 @@ final class MySQLReplies: ReplySink {
         send(told.packet.payload)
         end()
         if case .node = error.code { refusal = told.packet }
-        if told.endsConnection || shape?.endsWithFailure ?? false { closeWhenSent() }
+        if told.endsConnection || shape?.closesOnError ?? false { closeWhenSent() }
     }
 
     /// Answers SHOW WARNINGS or SHOW ERRORS after one of the node's own errors, which the database does not know. Returns false otherwise.

@@ -30,7 +30,7 @@ struct ReplyEncoding {
     /// Whether the statement is a CALL, in which every result set is followed by another result.
     var isCall = false
     /// Whether an error closes the connection, as it does after a failed login.
-    var endsWithFailure = false
+    var closesOnError = false
     /// The info field of the OK packet for `done`.
     var info: [UInt8] = []
 

@@ -72,7 +72,7 @@ final class StatementDriver {
         case .classify(let sql, let form):
             let (verdict, mode) = gate.verdict(on: sql, form)
             if scope.machine.isFirstAttempt, scope.replies.statement?.shape == 0, let statement = verdict.statement {
-                scope.replies.statement?.isRead(as: statement.kind, in: mode)
+                scope.replies.statement?.setClassification(as: statement.kind, in: mode)
             }
             perform(scope.machine.classified(verdict, context))
         case .backOff(let milliseconds):
@@ -124,7 +124,7 @@ final class StatementDriver {
         guard verdict.refusal == nil, verdict.otherReading == nil, let statement = verdict.statement, isSuitable(statement.kind) else { return nil }
         pipeline?.beginNextStatement()
         var measured = MeasuredStatement(sql)
-        measured.isRead(as: statement.kind, in: mode)
+        measured.setClassification(as: statement.kind, in: mode)
         scope.replies.following.append(measured)
         return LocalStatement(statement, replies: scope.replies) { [self] _ in pipeline?.requestAnswered() }
     }

@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import Glibc
 import Synchronization
 

@@ -1,6 +1,6 @@
 import ArgumentParser
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 /// `campaign`: a cluster of real processes under load and faults, and what must be true of it in the end.

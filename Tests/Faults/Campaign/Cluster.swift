@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import ClusterModel
 import Glibc
 
@@ -10,7 +10,7 @@ final class Cluster {
     /// With these `health` begins where nothing is wrong.
     static let wellWords = "All is well"
 
-    let nodes: [Node]
+    let nodes: [NodeProcess]
     let network: Network
     /// Under the last node; nil where none could be mounted.
     let smallDisk: SmallDisk?
@@ -43,7 +43,7 @@ final class Cluster {
         do throws(Failure) {
             nodes = try (1...3).map { number throws(Failure) in
                 let command = network.command(of: number) + (number == 2 ? clock?.command ?? [] : [])
-                return try Node(number, at: network.address(of: number), in: work, ddbnode: ddbnode, through: command)
+                return try NodeProcess(number, at: network.address(of: number), in: work, ddbnode: ddbnode, through: command)
             }
         } catch {
             network.remove()
@@ -73,7 +73,7 @@ final class Cluster {
     }
 
     /// The one that has what the fault needs; nil: any.
-    func onlyNode(for kind: Fault.Kind) -> Node? {
+    func onlyNode(for kind: Fault.Kind) -> NodeProcess? {
         switch kind {
         case .fullDisk: nodes[2]
         case .clockJump: nodes[1]
@@ -92,19 +92,24 @@ final class Cluster {
         return try Processes.run([ddbnode, "check-config", file], log: work + "/commands.log") == 0
     }
 
+    /// `failover.databaseTimeoutMs` of all nodes.
+    static let databaseTimeoutMs = 2000
+
+    /// The nodes are small and quick to notice faults. Idle connections close soon, so that leaked ones stand out.
+    static func settings(electionTimeoutMs: Int?) -> [String: String] {
+        var settings = [
+            "cluster": #"{"name": "campaign", "secret": "the nodes of a campaign"}"#, "pool": #"{"idleMs": 5000}"#,
+            "database": #"{"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M", "innodb_lock_wait_timeout": "5"}}"#,
+            "replication":
+                #"{"ackTimeoutMs": 3000, "heartbeatMs": 300, "peerTimeoutMs": 3000, "journalSegmentBytes": 8388608, "binlogBytesMax": 268435456}"#,
+        ]
+        settings["failover"] = electionTimeoutMs.map { #"{"electionTimeoutMs": \#($0), "databaseTimeoutMs": \#(databaseTimeoutMs)}"# }
+        return settings
+    }
+
     /// Starts all, and makes the tables on them.
     func start() throws(Failure) {
-        for node in nodes {
-            try node.writeConfiguration(id: node.number, master: node.number == 1 ? nil : nodes[0].address, electionTimeoutMs: electionTimeoutMs)
-            try node.launch()
-        }
-        let trouble = try wait(milliseconds: 90_000) {
-            if let end = nodes.lazy.compactMap(\.end).first { return end }
-            let known = nodes[0].ask(".nodes")?.rows.count { $0.count > 3 && $0[3] != "away" } ?? 0
-            guard known == nodes.count else { return "node 1 knows \(known) nodes that are there" }
-            return nodes.first { $0.ask("SELECT 1") == nil }.map { "node \($0.number) does not serve" }
-        }
-        if let trouble { throw Failure("the cluster did not start within 90 s: \(trouble)") }
+        try nodes.launchCluster(Self.settings(electionTimeoutMs: electionTimeoutMs))
         try makeTables()
     }
 
@@ -138,7 +143,7 @@ final class Cluster {
     }
 
     /// For a brand-new node.
-    func copyEmptyDatabase(to node: Node) throws(Failure) {
+    func copyEmptyDatabase(to node: NodeProcess) throws(Failure) {
         if emptyDatabase == nil { emptyDatabase = try EmptyDatabase(in: work, ddbnode: ddbnode) }
         try emptyDatabase?.copy(to: node, log: commandLog)
     }
@@ -146,7 +151,7 @@ final class Cluster {
     // MARK: How it is
 
     /// The master of the highest epoch.
-    var master: Node? {
+    var master: NodeProcess? {
         let masters = nodes.compactMap { node in node.standing.flatMap { $0.isMaster ? (node, $0.epoch) : nil } }
         return masters.max { $0.1 < $1.1 }?.0
     }
@@ -179,7 +184,7 @@ final class Cluster {
     }
 
     /// What `.outcome` tells, by the writes' values.
-    func outcomes(of writes: [Write], toldBy node: Node) throws(NoReply) -> [Int: String] {
+    func outcomes(of writes: [Write], toldBy node: NodeProcess) throws(NoReply) -> [Int: String] {
         let client = try Client(node.address)
         return Dictionary(
             uniqueKeysWithValues: try writes.map { write throws(NoReply) in
@@ -189,7 +194,7 @@ final class Cluster {
     }
 
     /// What a node holds.
-    func contents(of node: Node) throws(NoReply) -> NodeContents {
+    func contents(of node: NodeProcess) throws(NoReply) -> NodeContents {
         let client = try Client(node.address, secondsMax: 60)
         try client.ok(".consistency local")
         func numbers(_ sql: String) throws(NoReply) -> [[Int]] { try client.ok(sql).rows.map { $0.map { $0.flatMap { Int($0) } ?? 0 } } }

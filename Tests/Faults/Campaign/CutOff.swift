@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 
 /// An operator's mistake: a node that is merely cut off is made master by force, while the others go on. Nothing that these acknowledge may go for it.
 struct CutOff {
@@ -42,7 +42,7 @@ struct CutOff {
             return Violation(.notRecovered, nil, "60 s after node \(cutOff.number), made master by force while it was cut off, was back: \(trouble)")
         }
         let members = try wait(milliseconds: 30_000) {
-            let lists = Set(cluster.nodes.map { $0.status("members") ?? "-" })
+            let lists = Set(cluster.nodes.map { $0.statusField("members") ?? "-" })
             return lists.count == 1 ? nil : lists.sorted().joined(separator: "; ")
         }
         if let members { return Violation(.notRecovered, nil, "nodes go by different lists of members: \(members)") }

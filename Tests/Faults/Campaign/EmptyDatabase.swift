@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import ClusterModel
 import Glibc
 
@@ -10,9 +10,9 @@ final class EmptyDatabase {
     init(in work: String, ddbnode: String) throws(Failure) {
         let home = work + "/empty"
         try Files.makeDirectory(home)
-        let node = try Node(1, at: .init(host: "127.0.0.1", port: try Ports.free()), in: home, ddbnode: ddbnode, through: [])
+        let node = try NodeProcess(1, at: .init(host: "127.0.0.1", port: try Ports.free()), in: home, ddbnode: ddbnode, through: [])
         defer { node.remove() }
-        try node.writeConfiguration(id: nil, master: nil, electionTimeoutMs: nil)
+        node.configure(id: nil, master: nil, Cluster.settings(electionTimeoutMs: nil))
         try node.launch()
         let trouble = try wait(milliseconds: 60_000) { node.end ?? (node.ask("SELECT 1") == nil ? "it does not serve" : nil) }
         if let trouble { throw Failure("no empty database could be made: \(trouble)") }
@@ -22,7 +22,7 @@ final class EmptyDatabase {
         for name in Files.names(in: folder) where name.hasPrefix("binlog.") || name.hasSuffix(".pid") { unlink("\(folder)/\(name)") }
     }
 
-    func copy(to node: Node, log: String) throws(Failure) {
+    func copy(to node: NodeProcess, log: String) throws(Failure) {
         guard try Processes.run(["cp", "-a", folder, node.data + "/mariadb"], log: log, within: 60_000) == 0 else {
             throw Failure("\(folder) can't be copied; see \(log)")
         }

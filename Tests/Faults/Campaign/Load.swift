@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import ClusterModel
 import Dispatch
 import Glibc
@@ -46,7 +46,7 @@ final class Load: Sendable {
     private let isOver = Atomic(false)
     private let group = DispatchGroup()
 
-    init(on nodes: [Node]) { self.nodes = nodes.map { ($0.address, $0.driverSocket) } }
+    init(on nodes: [NodeProcess]) { self.nodes = nodes.map { ($0.address, $0.driverSocket) } }
 
     func start() {
         for node in 1...nodes.count {
@@ -128,7 +128,7 @@ final class Load: Sendable {
     }
 
     /// A row of so many bytes, written by a client of its own, who waits for long. Whether it is acknowledged.
-    func insertLarge(_ bytes: Int, on node: Node) -> Bool {
+    func insertLarge(_ bytes: Int, on node: NodeProcess) -> Bool {
         let value = history.withLock { $0.began(.insert, node: node.number, nowMs: Clock.nowMs) }
         do throws(NoReply) {
             let visit = Visit(try Client(node.address, secondsMax: 30), node: node.number)

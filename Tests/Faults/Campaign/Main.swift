@@ -1,5 +1,5 @@
 import ArgumentParser
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 @main

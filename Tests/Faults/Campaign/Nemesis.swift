@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import Glibc
 import Synchronization
 
@@ -39,7 +39,7 @@ struct Nemesis {
 
     func run(_ fault: Fault) throws(Failure) -> Round {
         try hold(milliseconds: fault.quietMs)
-        var found: (node: Node, master: Node)?
+        var found: (node: NodeProcess, master: NodeProcess)?
         let missing = try wait(milliseconds: Self.masterMsMax) { victim(of: fault, &found) }
         guard let (node, master) = found else {
             let explanation = "\(fault): not to be begun within \(Self.masterMsMax) ms: \(missing ?? "")"
@@ -71,7 +71,7 @@ struct Nemesis {
     private var firstWriteMs: Int? { load.history.withLock { $0.firstAcknowledgedMs } }
 
     /// Finds the node, and has it take or give up the master's office where it is the only one that can have the fault. Nil when all is as it must be.
-    private func victim(of fault: Fault, _ found: inout (node: Node, master: Node)?) -> String? {
+    private func victim(of fault: Fault, _ found: inout (node: NodeProcess, master: NodeProcess)?) -> String? {
         guard let master = cluster.master else { return "no node is master" }
         guard let only = cluster.onlyNode(for: fault.kind) else {
             let slaves = cluster.nodes.filter { $0 !== master }
@@ -90,15 +90,15 @@ struct Nemesis {
 
     // MARK: What must follow
 
-    private func waitForFailover(_ fault: Fault, _ node: Node, _ struckMs: Int) throws(Failure) -> Violation? {
-        let limitMs = fault.failoverMsMax(databaseTimeoutMs: Node.databaseTimeoutMs)
+    private func waitForFailover(_ fault: Fault, _ node: NodeProcess, _ struckMs: Int) throws(Failure) -> Violation? {
+        let limitMs = fault.failoverMsMax(databaseTimeoutMs: Cluster.databaseTimeoutMs)
         let trouble = try wait(milliseconds: limitMs - (Clock.nowMs - struckMs)) { firstWriteMs == nil ? "no write" : nil }
         guard trouble != nil else { return nil }
         return Violation(.notRecovered, nil, "\(fault): no other node took a write within \(limitMs) ms while node \(node.number) was away")
     }
 
     /// Asked while the fault lasts: whoever leads must have noticed by now.
-    private func falseHealth(_ fault: Fault, _ node: Node, _ struckMs: Int) -> Violation? {
+    private func falseHealth(_ fault: Fault, _ node: NodeProcess, _ struckMs: Int) -> Violation? {
         guard let noticedMs = fault.noticedWithinMs, Clock.nowMs - struckMs > noticedMs, let master = cluster.master, master !== node,
             let health = master.health, health.contains(Cluster.wellWords)
         else { return nil }

@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 /// The wall clock that one node and its database see: the machine's, and as much more or less as its file says (libfaketime).

@@ -173,12 +173,14 @@ package struct SessionState {
 
     private mutating func loseAllState(before kind: Classification) -> (adjustments: [Adjustment], error: ReplyError?) {
         local.connectionLost()
-        recordLoss(local.takeLost().union(master.abandonState()), during: kind, mayHaveRun: false)
+        recordLoss(local.takeLost().union(master.abandonState()), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
         master.forgetSettings()
         return ([.closeLocalConnections, .closeMasterConnection], .localStateLost)
     }
 
-    mutating func formerMasterLost(before kind: Classification) { recordLoss(master.abandonState(), during: kind, mayHaveRun: false) }
+    mutating func formerMasterLost(before kind: Classification) {
+        recordLoss(master.abandonState(), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
+    }
 
     // MARK: Transaction IDs
 
@@ -312,7 +314,9 @@ package struct SessionState {
     mutating func fateAfterLoss(of kind: @autoclosure () -> Classification?) -> StateLoss.Fate {
         guard let fate = loss?.fate(of: kind(), inTurn: turn) else { return .run }
         switch fate {
-        case .refuse(let error): return .refuse(brokenTransactionError ?? error)
+        case .refuse(let error):
+            loss?.refused(kind())
+            return .refuse(brokenTransactionError ?? error)
         case .switchAutocommitOff: brokenTransactionEnded()
         case .run: break
         }

@@ -17,8 +17,8 @@ struct StateLoss {
     private static let replaceable: PinReasons = [.transaction, .autocommitOff, .variables, .lastValues, .cursors, .connectionID]
 
     /// Whether a transaction was open or about to begin, so that the client must end it.
-    private let awaitsRollback: Bool
-    private let wasAutocommitOff: Bool
+    private var awaitsRollback: Bool
+    private var wasAutocommitOff: Bool
     /// The code of the error that reported the loss.
     private let code: ProtocolErrorCode
     /// The client's turn in which the loss was reported. The client sent that turn's requests before it knew.
@@ -55,6 +55,13 @@ struct StateLoss {
         case .setAutocommit?: .run
         case .commit?, .rollback?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setCharacteristics?, nil: .refuse(refusal)
         }
+    }
+
+    /// The statements after a refused BEGIN must not run under autocommit either.
+    mutating func refused(_ kind: Classification?) {
+        guard let kind, kind.opensTransaction else { return }
+        awaitsRollback = true
+        if kind.transaction == .setAutocommit(false) { wasAutocommitOff = true }
     }
 
     private var refusal: ReplyError {

@@ -92,7 +92,7 @@ struct DDLPreflight {
     private func orderRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
         lease.query(RowOrder.query(condition, connection.charset)) { result in
             guard let order = (try? result.get()).flatMap({ RowOrder(condition.name, numbered: condition.numbered, $0) }) else { return done(false) }
-            lease.query(order.isCertainQuery) { result in
+            lease.query(order.isDeterministicQuery) { result in
                 guard (try? result.get())?.first == "1" else { return done(false) }
                 lease.query(order.statement) { done((try? $0.get()) != nil) }
             }

@@ -47,7 +47,7 @@ struct RowOrder {
 
     /// A query that returns 1 if rows that sort as equal are identical, so that the order is deterministic. It names the table only once,
     /// because it may run under LOCK TABLES.
-    var isCertainQuery: [UInt8] {
+    var isDeterministicQuery: [UInt8] {
         var doubts = Array("FALSE".utf8)
         for column in columns where column.isText {
             doubts += Array(" OR COUNT(DISTINCT CAST(".utf8) + column.name + Array(" AS BINARY))>1".utf8)

@@ -29,7 +29,7 @@ import Telemetry
     package let rights: PrivilegeWatch
     private let views: SessionViewDetector
     package let logins: LoginQueue
-    package let upkeep: OutcomeMaintenance
+    package let outcomeMaintenance: OutcomeMaintenance
     private var defaults = SessionDefaults()
     private var told: NodeFacts
     private var messages: [@Sendable (ClientService) -> Void] = []
@@ -50,7 +50,7 @@ import Telemetry
         rights = PrivilegeWatch(context.loop, common.rights)
         views = SessionViewDetector(context.database.control, common.views)
         logins = LoginQueue(context, rights, common.rights)
-        upkeep = OutcomeMaintenance(context, common.outcomes) { facts().writeRefusal != nil }
+        outcomeMaintenance = OutcomeMaintenance(context, common.outcomes) { facts().writeRefusal != nil }
         told = facts()
         operators = ClientLoop(LoopActor.executor)
         // This is safe because `operators` runs on the current loop and thread.

@@ -12,7 +12,7 @@ struct MeasuredStatement: Sendable {
 
     init(_ sql: [UInt8]) { self.sql = sql }
 
-    mutating func isRead(as what: Classification, in mode: LexicalMode) {
+    mutating func setClassification(as what: Classification, in mode: LexicalMode) {
         (reading, shape, isSingle) = ((what.classes, mode), what.shape, what.statementCount == 1)
     }
 

@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import SuiteCore
 
 /// Takes away what a file left behind, on both sides: databases, accounts, global settings. What there is to take away is seen on the plain server.

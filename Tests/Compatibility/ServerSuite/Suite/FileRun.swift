@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import SuiteCore
 
 /// Runs one file's statements on both sides.

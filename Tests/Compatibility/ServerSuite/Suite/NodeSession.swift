@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import ClusterModel
 import SuiteCore
 import TextProtocol

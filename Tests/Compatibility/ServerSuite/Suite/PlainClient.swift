@@ -1,5 +1,5 @@
 import CMariaDB
-import CampaignHarness
+import ClusterHarness
 import SuiteCore
 
 /// A connection to the plain server.

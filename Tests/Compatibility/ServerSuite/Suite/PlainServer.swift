@@ -1,5 +1,5 @@
 import LocalDatabase
-import CampaignHarness
+import ClusterHarness
 import ClusterModel
 import Glibc
 import MariaDBServer

@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import Glibc
 import SuiteCore
 

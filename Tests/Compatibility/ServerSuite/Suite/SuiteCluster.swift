@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import ClusterModel
 import Glibc
 import MariaDBServer
@@ -12,7 +12,7 @@ final class SuiteCluster {
     ]
     private static let statementMs = 30_000
 
-    let nodes: [Node]
+    let nodes: [NodeProcess]
     private let ddbnode: String
     private let log: String
 
@@ -21,29 +21,13 @@ final class SuiteCluster {
         log = work + "/verify.log"
         try Files.makeDirectory(work)
         nodes = try (1...3).map { number throws(Failure) in
-            try Node(number, at: NodeAddress(host: "127.0.0.1", port: try Ports.free()), in: work, ddbnode: ddbnode, through: [])
+            try NodeProcess(number, at: NodeAddress(host: "127.0.0.1", port: try Ports.free()), in: work, ddbnode: ddbnode, through: [])
         }
-        for node in nodes {
-            try configure(node)
-            try node.launch()
-        }
-        let trouble = try wait(milliseconds: 90_000) {
-            if let end = nodes.lazy.compactMap(\.end).first { return end }
-            let voters = nodes[0].ask(".nodes")?.rows.count { $0.count > 3 && ["serving", "streaming"].contains($0[3]) } ?? 0
-            return voters == nodes.count ? nil : "node 1 knows \(voters) nodes that are there"
-        }
-        if let trouble { throw Failure("the cluster did not start: \(trouble)") }
-    }
-
-    private func configure(_ node: Node) throws(Failure) {
         let options = Self.settings.map { "\"\($0.name.map { $0 == "-" ? "_" : String($0) }.joined())\": \"\($0.value)\"" }.joined(separator: ", ")
-        let master = node.number == 1 ? #""role": "master""# : #""role": "slave", "master": "\#(nodes[0].address)""#
-        try Files.write(
-            """
-            {\(master), "id": \(node.number), "listen": "\(node.address)", "data": "\(node.data)",
-             "cluster": {"name": "suite", "secret": "the nodes of a suite"}, "limits": {"statementMs": \(Self.statementMs)},
-             "database": {"options": {\(options)}}}
-            """, to: node.home + "/node.json")
+        try nodes.launchCluster([
+            "cluster": #"{"name": "suite", "secret": "the nodes of a suite"}"#, "limits": #"{"statementMs": \#(Self.statementMs)}"#,
+            "database": #"{"options": {\#(options)}}"#,
+        ])
     }
 
     /// The account that clients' statements run as, without its password.
@@ -62,8 +46,8 @@ final class SuiteCluster {
         return ServerAccount(name: String(user.prefix { $0 != "@" }), password: "plain", privileges: privileges + ["RELOAD ON *.*"])
     }
 
-    var master: Node { nodes[0] }
-    var slaves: ArraySlice<Node> { nodes[1...] }
+    var master: NodeProcess { nodes[0] }
+    var slaves: ArraySlice<NodeProcess> { nodes[1...] }
 
     /// What is wrong with the nodes now that a file is through; nil: nothing.
     func trouble() throws(Failure) -> String? {

@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 /// Which of MariaDB's test files are run: those about SQL. Left out are those about replication between servers that the tests start, about files, plugins,

@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 
 /// A fault in the doing.
 protocol Blow {
@@ -36,7 +36,7 @@ extension Blow {
 
 extension Cluster {
     /// - Parameter master: who is it just now; it may be the node itself.
-    func blow(_ fault: Fault, on node: Node, master: Node, load: Load) throws(Failure) -> any Blow {
+    func blow(_ fault: Fault, on node: NodeProcess, master: NodeProcess, load: Load) throws(Failure) -> any Blow {
         let slaves = nodes.filter { $0 !== master }
         switch fault.kind {
         case .killNode: return Kill(nodes: [node])

@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 /// A slave is down, and a file of its data folder is not what it was when it starts: it mends that, or says what is wrong and the way out leads on.
@@ -7,11 +7,11 @@ struct DamageFile: Blow {
     private static let endMsMax = 30_000
 
     let cluster: Cluster
-    let node: Node
+    let node: NodeProcess
     let damage: Damage
     private var violation: Violation?
 
-    init(cluster: Cluster, node: Node, damage: Damage) {
+    init(cluster: Cluster, node: NodeProcess, damage: Damage) {
         self.cluster = cluster
         self.node = node
         self.damage = damage
@@ -71,6 +71,6 @@ struct DamageFile: Blow {
         guard try Processes.run(["find", node.data, "-mindepth", "1", "-delete"], log: node.log) == 0 else {
             throw Failure("\(node.data) can't be emptied")
         }
-        try node.writeConfiguration(id: nil, master: master.address, electionTimeoutMs: cluster.electionTimeoutMs)
+        node.configure(id: nil, master: master.address, Cluster.settings(electionTimeoutMs: cluster.electionTimeoutMs))
     }
 }

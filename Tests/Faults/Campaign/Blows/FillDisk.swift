@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 
 /// No room is left where one node has its data.
 struct FillDisk: Blow {

@@ -1,4 +1,4 @@
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 /// The wall clock of a node and its database is a day off, from one moment to the next, and right again later.
@@ -6,7 +6,7 @@ struct JumpClock: Blow {
     private static let day = 86_400
 
     let clock: WallClock
-    let node: Node
+    let node: NodeProcess
     let isForward: Bool
 
     func strike() throws(Failure) {

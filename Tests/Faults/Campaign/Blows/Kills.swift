@@ -1,13 +1,14 @@
-import CampaignHarness
+import ClusterHarness
+import Glibc
 
 /// kill -9 of nodes, whose databases go with them; they are started again on the same folders.
 struct Kill: Blow {
-    let nodes: [Node]
+    let nodes: [NodeProcess]
     var databasesFirst = false
 
     func strike() {
         for node in nodes {
-            if databasesFirst { node.killDatabase() }
+            if databasesFirst { node.signalDatabase(SIGKILL) }
             node.kill()
         }
     }
@@ -17,7 +18,7 @@ struct Kill: Blow {
 
 /// kill -9 of a database; its node starts it again.
 struct KillDatabase: Blow {
-    let node: Node
+    let node: NodeProcess
 
-    func strike() { node.killDatabase() }
+    func strike() { node.signalDatabase(SIGKILL) }
 }

@@ -1,5 +1,5 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import Synchronization
 
 /// Nothing gets through, one way or both.
@@ -30,18 +30,18 @@ struct CutLinks: Blow {
     private static let tidyMsMax = 60_000
 
     let network: Network
-    let master: Node
-    let slaves: [Node]
+    let master: NodeProcess
+    let slaves: [NodeProcess]
     private var before: [Holdings] = []
     private var cuts = 0
 
-    init(network: Network, master: Node, slaves: [Node]) {
+    init(network: Network, master: NodeProcess, slaves: [NodeProcess]) {
         self.network = network
         self.master = master
         self.slaves = slaves
     }
 
-    private var nodes: [Node] { [master] + slaves }
+    private var nodes: [NodeProcess] { [master] + slaves }
 
     mutating func prepare() throws(Failure) {
         var before: [Holdings] = []
@@ -90,15 +90,15 @@ struct SlowLinks: Blow {
 
     let cluster: Cluster
     let load: Load
-    let master: Node
-    let slaves: [Node]
+    let master: NodeProcess
+    let slaves: [NodeProcess]
     let link: SlowLink
     private var epoch = 0
     private var begun = 0
     private var rows = 0
     private var violation: Violation?
 
-    init(cluster: Cluster, load: Load, master: Node, slaves: [Node], link: SlowLink) {
+    init(cluster: Cluster, load: Load, master: NodeProcess, slaves: [NodeProcess], link: SlowLink) {
         self.cluster = cluster
         self.load = load
         self.master = master

@@ -1,10 +1,10 @@
 import CampaignCore
-import CampaignHarness
+import ClusterHarness
 import Glibc
 
 /// A node that does nothing for a while, and does not know it.
 struct Pause: Blow {
-    let node: Node
+    let node: NodeProcess
 
     func strike() { node.signal(SIGSTOP) }
     func end() { node.signal(SIGCONT) }
@@ -12,10 +12,10 @@ struct Pause: Blow {
 
 /// A database that takes connections and answers nothing, while its node is well.
 struct HangDatabase: Blow {
-    let node: Node
+    let node: NodeProcess
     private var pid: Int32?
 
-    init(node: Node) { self.node = node }
+    init(node: NodeProcess) { self.node = node }
 
     mutating func strike() throws(Failure) {
         pid = node.signalDatabase(SIGSTOP)
@@ -31,12 +31,12 @@ struct Freeze: Blow {
     /// So long the master may keep the locks of a node that it does not hear.
     private static let lockedMsMax = 15_000
 
-    let node: Node
-    let master: Node
+    let node: NodeProcess
+    let master: NodeProcess
     private var client: Client?
     private var violation: Violation?
 
-    init(node: Node, master: Node) {
+    init(node: NodeProcess, master: NodeProcess) {
         self.node = node
         self.master = master
     }
@@ -72,7 +72,7 @@ struct Freeze: Blow {
         try hold(milliseconds: milliseconds - (Clock.nowMs - struckMs))
     }
 
-    private func lockWords(of master: Node) -> String? {
+    private func lockWords(of master: NodeProcess) -> String? {
         do throws(NoReply) {
             return try Client(master.address).run("UPDATE campaign.held SET n = n + 1").error.map { "\($0.code) \($0.message)" }
         } catch {

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 /// A program in a real terminal, typed into and looked at.

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 /// Whether nodes hold the same: every table's rows and definition, views, routines, triggers, events, accounts.

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Testing
 
 /// What has a database that tests reach by its socket, behind the node's back.

@@ -1,32 +1,13 @@
-import CSystem
+import ClusterHarness
 import Dispatch
 import Glibc
 import Synchronization
 
-/// The processes of this machine, as the tests start and look at them.
-enum Processes {
+extension Processes {
     /// What a command said, both kinds of output together, and how it ended.
     struct Ended: Sendable {
         let output: String
         let code: Int32
-    }
-
-    /// The kernel ends a child with the thread that made it, so one thread makes them all and stays: no server outlives a killed test run.
-    private static let spawning = SpawningThread()
-
-    /// Starts a program with its output in a file, in that directory; its pid.
-    static func start(_ arguments: [String], in directory: String, log: String) throws -> pid_t {
-        let descriptor = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
-        guard descriptor >= 0 else { throw NotInTime(description: "cannot open \(log): \(errno)") }
-        defer { close(descriptor) }
-        let pid = spawning.perform {
-            var pointers = arguments.map { strdup($0) }
-            defer { for pointer in pointers { free(pointer) } }
-            pointers.append(nil)
-            return ddb_spawn_bound(arguments[0], pointers, directory, descriptor)
-        }
-        guard pid > 0 else { throw NotInTime(description: "cannot start \(arguments[0])") }
-        return pid
     }
 
     /// Runs a shell command to its end.
@@ -40,13 +21,6 @@ enum Processes {
 
     static func quoted(_ text: String) -> String {
         "'" + text.split(separator: "'", omittingEmptySubsequences: false).joined(separator: #"'\''"#) + "'"
-    }
-
-    /// How a child ended: its exit code, or the negated signal; nil while it runs.
-    static func ended(_ pid: pid_t) -> Int32? {
-        var status: Int32 = 0
-        guard waitpid(pid, &status, WNOHANG) == pid else { return nil }
-        return status & 0x7F == 0 ? status >> 8 & 0xFF : -(status & 0x7F)
     }
 
     /// Whether there is no such process, or only what is left of it until its parent asks.
@@ -64,7 +38,7 @@ enum Processes {
     private static func state(_ pid: pid_t) -> Character? { state("/proc/\(pid)") }
 
     private static func state(_ folder: String) -> Character? {
-        guard let status = text(ofFile: "\(folder)/stat"), let name = status.lastIndex(of: ")") else { return nil }
+        guard let status = Files.text("\(folder)/stat"), let name = status.lastIndex(of: ")") else { return nil }
         return status[name...].dropFirst(2).first
     }
 
@@ -87,16 +61,8 @@ enum Processes {
 
     /// Resident memory in bytes.
     static func memory(_ pid: pid_t) -> Int {
-        let pages = text(ofFile: "/proc/\(pid)/statm")?.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
+        let pages = Files.text("/proc/\(pid)/statm")?.split(separator: " ").dropFirst().first.flatMap { Int($0) } ?? 0
         return pages * Int(getpagesize())
-    }
-
-    static func text(ofFile path: String) -> String? {
-        guard let file = fopen(path, "r") else { return nil }
-        defer { fclose(file) }
-        var bytes: [UInt8] = []
-        while case let byte = getc(file), byte != EOF { bytes.append(UInt8(truncatingIfNeeded: byte)) }
-        return String(decoding: bytes, as: UTF8.self)
     }
 
     static func write(_ text: String, to path: String, mode: mode_t = 0o600) throws {
@@ -106,58 +72,6 @@ enum Processes {
             throw NotInTime(description: "cannot write \(path): \(errno)")
         }
         close(descriptor)
-    }
-}
-
-/// A thread that lives as long as the process, and does what it is given.
-private final class SpawningThread: Sendable {
-    private let work = Mutex<(@Sendable () -> Void)?>(nil)
-    private let given = DispatchSemaphore(value: 0)
-    private let lock = Mutex(())
-
-    init() {
-        var thread = pthread_t()
-        let code = pthread_create(
-            &thread, nil,
-            { argument in
-                guard let argument else { return nil }
-                let this = Unmanaged<SpawningThread>.fromOpaque(argument).takeRetainedValue()
-                while true {
-                    this.given.wait()
-                    this.work.withLock { work in
-                        defer { work = nil }
-                        return work
-                    }?()
-                }
-            }, Unmanaged.passRetained(self).toOpaque())
-        precondition(code == 0, "no thread to start servers from")
-    }
-
-    func perform<T: Sendable>(_ body: @escaping @Sendable () -> T) -> T {
-        lock.withLock { _ in
-            let answer = Mutex<T?>(nil)
-            let done = DispatchSemaphore(value: 0)
-            let box = Answer(answer, done)
-            work.withLock { $0 = { box.give(body()) } }
-            given.signal()
-            done.wait()
-            guard let value = box.value else { preconditionFailure("given before the signal") }
-            return value
-        }
-    }
-
-    private final class Answer<T: Sendable>: Sendable {
-        private let slot: Mutex<T?>
-        private let done: DispatchSemaphore
-        init(_ slot: consuming Mutex<T?>, _ done: DispatchSemaphore) {
-            self.slot = slot
-            self.done = done
-        }
-        func give(_ value: T) {
-            slot.withLock { $0 = value }
-            done.signal()
-        }
-        var value: T? { slot.withLock { $0 } }
     }
 }
 

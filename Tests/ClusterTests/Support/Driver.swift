@@ -1,4 +1,5 @@
 import CMariaDB
+import ClusterHarness
 import Glibc
 import Testing
 

@@ -1,18 +1,21 @@
 import CSystem
 import Glibc
 
-/// Processes of this machine. All are started by the main thread: the kernel ends a child with the thread that made it.
+/// Starts and watches processes. No child outlives this process.
 package enum Processes {
+    private static let spawning = SpawningThread()
     /// Starts a program with its output behind what is in `log`, in that directory; its pid.
     package static func start(_ arguments: [String], in directory: String, log: String) throws(Failure) -> Int32 {
         let descriptor = open(log, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .ofCall("open \(log)") }
         defer { close(descriptor) }
-        var pointers = arguments.map { strdup($0) }
-        defer { for pointer in pointers { free(pointer) } }
-        pointers.append(nil)
-        let pid = ddb_spawn_bound(arguments[0], pointers, directory, descriptor)
-        guard pid > 0 else { throw .ofCall("start \(arguments[0])") }
+        let (pid, code) = spawning.perform {
+            var pointers = arguments.map { strdup($0) }
+            defer { for pointer in pointers { free(pointer) } }
+            pointers.append(nil)
+            return (ddb_spawn_bound(arguments[0], pointers, directory, descriptor), errno)
+        }
+        guard pid > 0 else { throw Failure("start \(arguments[0]): \(String(cString: strerror(code)))") }
         return pid
     }
 

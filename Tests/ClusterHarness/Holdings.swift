@@ -5,7 +5,7 @@ package struct Holdings: CustomStringConvertible {
     package let connections: Int
 
     /// Nil where the node or its database can't tell.
-    package init?(_ node: Node) {
+    package init?(_ node: NodeProcess) {
         let asked = "SELECT COUNT(*) FROM information_schema.processlist WHERE command <> 'Daemon'"
         guard let pid = node.runningPID, let connections = (node.ask(asked)?.rows.first?.first ?? nil).flatMap({ Int($0) }) else { return nil }
         descriptors = Files.names(in: "/proc/\(pid)/fd").count

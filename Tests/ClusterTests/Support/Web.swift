@@ -1,3 +1,5 @@
+import ClusterHarness
+
 extension NodeProcess {
     /// Settings by which a node has a port of HTTP.
     static let web = ["http": #"{"listen": "127.0.0.1:0"}"#]

@@ -1,3 +1,4 @@
+import ClusterHarness
 import Glibc
 import Testing
 
@@ -9,7 +10,7 @@ extension NodeProcess {
     var unpacker: pid_t? { Self.process("\(data)/mariadb.receiving") }
 
     private static func process(_ argument: String) -> pid_t? {
-        Processes.all().first { Processes.text(ofFile: "/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(argument)) ?? false }
+        Processes.all().first { Files.text("/proc/\($0)/cmdline")?.split(separator: "\0").contains(Substring(argument)) ?? false }
     }
 
     /// Lets the copy begin, and stops its program when the joiner has received a part of it, and `isFarEnough`.
