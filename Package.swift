@@ -20,6 +20,11 @@ let settings: [SwiftSetting] =
 /// The simulator runs thousands of clusters in a test, which takes twenty times as long without the optimizer.
 let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
+/// The optimizer takes two thirds of a release build's time. These modules run no code per statement, row or transaction, so they go without.
+let unoptimized: Set = [
+    "AdminAPI", "AdminService", "ConsistencyCheck", "DataDirectory", "LocalDatabase", "MariaDBServer", "NodeConfig", "TableChecksums",
+]
+
 let packages = [
     "ArgumentParser": "swift-argument-parser", "DequeModule": "swift-collections", "HeapModule": "swift-collections", "Logging": "swift-log",
 ]
@@ -33,7 +38,8 @@ func name(_ path: String) -> String { String(path.reversed().prefix { $0 != "/" 
 func module(
     _ path: String, _ imports: [String], settings: [SwiftSetting] = settings, resources: [Resource]? = nil, plugins: [Target.PluginUsage]? = nil
 ) -> Target {
-    .target(name: name(path), dependencies: dependencies(imports), path: path, resources: resources, swiftSettings: settings, plugins: plugins)
+    let settings = settings + (unoptimized.contains(name(path)) ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : [])
+    return .target(name: name(path), dependencies: dependencies(imports), path: path, resources: resources, swiftSettings: settings, plugins: plugins)
 }
 
 /// A pure module does no I/O and reads no clock. It imports only other pure modules.

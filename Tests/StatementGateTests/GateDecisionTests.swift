@@ -154,3 +154,7 @@ struct VerdictTests {
         }
     }
 }
+
+extension Classification {
+    fileprivate var administersOnly: Bool { (office == .server || office == .connections) && !facts.contains(.locksTables) }
+}

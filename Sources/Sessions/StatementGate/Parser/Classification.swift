@@ -31,9 +31,6 @@ package struct Classification: Sendable, Equatable {
     /// the node that received the statement.
     package var killTarget: Range<Int>? { office == .connections && statementCount == 1 ? killed : nil }
 
-    /// Whether the text is an administrative statement that can run on any connection.
-    package var administersOnly: Bool { (office == .server || office == .connections) && !facts.contains(.locksTables) }
-
     /// Whether the only file access is a LOAD DATA LOCAL, which reads a file that the client sends.
     var loadsClientFile = false
 

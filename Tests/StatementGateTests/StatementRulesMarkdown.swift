@@ -1,5 +1,7 @@
+@testable import StatementGate
+
 /// Generates `Docs/StatementRules.md` from the rule table.
-package func statementRulesMarkdown() -> String {
+func statementRulesMarkdown() -> String {
     var lines = [
         "# Statement rules",
         "",

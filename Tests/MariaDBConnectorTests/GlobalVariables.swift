@@ -1,7 +1,9 @@
+@testable import StatementGate
+
 /// The server variables that have no session value.
-package enum GlobalVariables {
+enum GlobalVariables {
     /// Whether the gate has a rule for `SET GLOBAL` of this variable. A test fails if a supported server has a dynamic variable without one.
-    package static func isClassified(_ name: String) -> Bool {
+    static func isClassified(_ name: String) -> Bool {
         SessionVariables.effect(of: name) != nil || SessionVariables.globalsAffectingDDL.contains(name) || tuning.contains(Substring(name))
     }
 
