@@ -115,6 +115,15 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
+    /// Updates `variables` with the values of session variables whose changes the server may not report.
+    package func read(variables names: [String], done: @escaping () -> Void) {
+        let rows = names.map { "CONCAT(@@SESSION.\($0))" }.joined(separator: ", ")
+        query("SELECT \(rows) LIMIT 1") { [self] result in
+            for (name, value) in zip(names, (try? result.get())?.rows.first ?? []) { variables[name] = value }
+            done()
+        }
+    }
+
     /// Makes the session as a new one that has run the target's setup; the database it is in stays. `done` hears when that is through.
     package func renew(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         sqlMode = nil
@@ -264,7 +273,9 @@ package final class MariaDBConnection: ChannelHandler {
         let isAmbiguous = end.session.schema.map { $0 == database ?? [] } ?? false
         if isAmbiguous { isTainted = true }
         if end.status.contains(.sessionChanged) { note(end.session) }
-        if let gtid = end.session.gtid { lastGTID = gtid }
+        // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
+        let gtid = end.session.gtid == lastGTID ? nil : end.session.gtid
+        if let gtid { lastGTID = gtid }
         let more = end.status.contains(.moreResults)
         switch runs[answered].kind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
@@ -275,7 +286,7 @@ package final class MariaDBConnection: ChannelHandler {
         sink.ended(
             ResultSummary(
                 affected: end.affected, insertID: end.insertID, warnings: UInt32(end.warnings), status: end.status, info: end.info,
-                gtid: end.session.gtid, changedSession: end.session.isAny && !isAmbiguous, session: end.session.told, more: more))
+                gtid: gtid, changedSession: end.session.isAny && !isAmbiguous, session: end.session.told, more: more))
     }
 
     /// A request is answered.

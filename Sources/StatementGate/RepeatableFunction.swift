@@ -17,7 +17,7 @@ package enum RepeatableFunction {
         json_merge json_merge_preserve json_normalize json_object_filter_keys json_object_to_array json_overlaps json_pretty json_schema_valid json_unquote \
         kdf lengthb lpad_oracle ltrim_oracle name_const natural_sort_key old_password password replace_oracle rpad_oracle rtrim_oracle \
         schemas sformat substr_oracle to_char to_date to_number trim_oracle uncompress uncompressed_length updatexml value format_pico_time \
-        format_bytes multipolygon point linestring polygon varbinary nchar nvarchar time year timestamp inet6 uuid_to_bin
+        format_bytes multipolygon point linestring polygon varbinary nchar nvarchar time year timestamp inet6 uuid_to_bin vec_fromtext vec_totext
         """)
 
     private static let others = words(
@@ -26,7 +26,7 @@ package enum RepeatableFunction {
         is_used_lock last_insert_id last_value lastval load_file master_gtid_wait master_pos_wait nextval rand random_bytes release_all_locks \
         release_lock row_count rownum session_user setval sleep sys_guid sysdate system_user user uuid uuid_short uuid_v4 uuid_v7 version \
         wsrep_last_seen_gtid wsrep_last_written_gtid wsrep_sync_wait_upto_gtid trt_begin_ts trt_commit_id trt_commit_ts trt_iso_level trt_trx_id \
-        trt_trx_sees trt_trx_sees_eq
+        trt_trx_sees trt_trx_sees_eq vec_distance vec_distance_cosine vec_distance_euclidean
         """)
 
     private static func words(_ text: String) -> Set<String> { Set(text.split { $0 == " " || $0 == "\n" }.map(String.init)) }

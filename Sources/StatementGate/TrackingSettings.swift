@@ -17,13 +17,24 @@ package struct TrackingSettings: Sendable, Equatable {
     package private(set) var stateChange: Bool?
 
     private static let prefix = Array("session_track_".utf8)
+    /// The value of `session_track_system_variables` on a node's connections: all variables, with two registered first.
+    ///
+    /// MariaDB 11.8 reports all variables that share their storage under the name that was registered first. `last_gtid` shares with
+    /// `last_insert_id` and `timestamp`, and `unique_checks` with `autocommit` and the other option bits.
+    package static let trackedVariables = "'last_gtid,unique_checks,*'"
+    /// Returns the variables that the text mentions, the node depends on, and the server therefore may not report.
+    package static func untrackedVariables(in sql: [UInt8]) -> [String] {
+        let text = sql.map(lowercased)
+        return ["insert_id", "sql_auto_is_null"].filter { text.contains(Array($0.utf8)) }
+    }
+
     /// What a node's connections have.
-    static let own = ["session_track_schema": "1", "session_track_state_change": "1", "session_track_system_variables": "'*'"]
+    static let own = ["session_track_schema": "1", "session_track_state_change": "1", "session_track_system_variables": trackedVariables]
 
     /// `value` is a literal's content; nil: it is none.
     static func isOwn(_ name: String?, _ value: String?) -> Bool {
         guard let name, let value, let own = own[name] else { return false }
-        return own == value || own == "'\(value)'"
+        return own == value || own == "'\(value)'" || own == trackedVariables && value == "*"
     }
 
     /// Nil where the text sets none of it for its session.

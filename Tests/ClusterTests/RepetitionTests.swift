@@ -140,6 +140,18 @@ extension WholeClusters {
             }
         }
 
+        @Test func `variables that share their storage in the server are each noticed`() throws {
+            try run { client, _ in
+                try client.ok("CREATE TABLE t (k INT PRIMARY KEY)")
+                for sql in ["SET timestamp=5", "SET sql_safe_updates=0", "SET foreign_key_checks=0", "SET unique_checks=0"] { try client.ok(sql) }
+                #expect(try client.value("SELECT @@unique_checks") == "1")
+                let written = try client.ok("INSERT INTO t VALUES (1)").gtid
+                #expect(try client.value("SELECT @@gtid_binlog_pos") == written)
+                try client.ok("SET insert_id=7")
+                try client.refused("NOT-REPEATABLE", "ALTER TABLE t ADD COLUMN v INT")
+            }
+        }
+
         @Test func `a load with unique checks off keeps its rows`() throws {
             try run { client, _ in
                 try client.ok("CREATE TABLE t (k INT PRIMARY KEY, v INT, u INT UNIQUE)")

@@ -38,7 +38,7 @@ final class Lab: Sendable {
     /// Runs SQL as an account of `options()`, or as the system's root.
     func sql(_ text: String, as user: String = "gate", socket: String? = nil) -> (output: String, code: Int32) {
         let password = user == "gate" ? "--password='it'\\''s \\ \"secret\"'" : ""
-        return Lab.shell("mariadb --no-defaults -N -S '\(socket ?? directory + "/mariadb.sock")' -u\(user) \(password) -e '\(text)'")
+        return Lab.shell("mariadb --no-defaults --skip-ssl -N -S '\(socket ?? directory + "/mariadb.sock")' -u\(user) \(password) -e '\(text)'")
     }
 }
 

@@ -203,8 +203,7 @@ struct JournalFilesTests {
     }
 
     private func otherFormat() throws -> FormatDescription {
-        let event = recording.format.resumed(Digests.crc32)
-        return try event.withUnsafeBytes { try FormatDescription(event: $0, checksum: Digests.crc32) }
+        try recording.format.atAnotherTime()
     }
 
     // MARK: The disk

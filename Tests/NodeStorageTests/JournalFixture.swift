@@ -150,3 +150,14 @@ enum Made {
 
     private struct Unreadable: Error { let words: String }
 }
+
+extension FormatDescription {
+    /// The same event with another timestamp, as in the next binlog file.
+    func atAnotherTime() throws -> FormatDescription {
+        var event = Array(served.dropLast(4))
+        event[0] ^= 1
+        let checksum = event.withUnsafeBytes { Digests.crc32(0, $0) }
+        event += (0..<4).map { UInt8(truncatingIfNeeded: checksum >> (8 * $0)) }
+        return try event.withUnsafeBytes { try FormatDescription(event: $0, checksum: Digests.crc32) }
+    }
+}

@@ -66,7 +66,7 @@ struct JournalHistoryTests {
         let epochs = UInt64(JournalFiles.headWritersMax) + 1
         let many = try (1...epochs).map { try Made.transaction($0, 1, $0) }
         #expect(files.perform([.format(format)] + many.map(\.append)) == nil)
-        let other = try format.resumed(Digests.crc32).withUnsafeBytes { try FormatDescription(event: $0, checksum: Digests.crc32) }
+        let other = try format.atAnotherTime()
         #expect(files.perform([.format(other)]) == nil)
         let last = Position(many.last?.gtid)
         files.purge(upTo: last)

@@ -14,7 +14,7 @@ struct TrackingSettingsTests {
         #expect(some?.stateChange == nil)
         #expect(
             text("set session session_track_system_variables = CONCAT(@@session_track_system_variables, ',last_gtid'), autocommit=1")
-                == "set session session_track_system_variables = '*', autocommit=1")
+                == "set session session_track_system_variables = 'last_gtid,unique_checks,*', autocommit=1")
         #expect(settings("SET session_track_system_variables=CONCAT(@@session_track_system_variables, ',a')")?.variables == .all)
         #expect(settings("SET session_track_system_variables=DEFAULT")?.variables == .usual)
         #expect(settings("SET session_track_state_change=1")?.stateChange == true)

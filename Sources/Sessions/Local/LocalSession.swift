@@ -227,6 +227,12 @@ package final class LocalSession {
         stopWatching()
         lastGTID = stream.gtid ?? lastGTID
         if case .done = end, refusesCharset(connection, statement, stream) { return }
+        let unreported = statement.what.facts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.sql) : []
+        guard !unreported.isEmpty else { return renewDefaults(end, stream, connection, statement) }
+        connection.read(variables: unreported) { [self] in if running === connection { renewDefaults(end, stream, connection, statement) } }
+    }
+
+    private func renewDefaults(_ end: ReplyStream.End, _ stream: ReplyStream, _ connection: MariaDBConnection, _ statement: LocalStatement) {
         // SET GLOBAL may be among them, and have been done before another one failed.
         guard statement.what.classes.contains(.serverAdministration) else { return conclude(end, stream, connection, statement) }
         service.ask {

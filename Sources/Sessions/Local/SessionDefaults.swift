@@ -60,7 +60,7 @@ struct SessionDefaults: Equatable {
     func setup(statementMs: Int, waitTimeoutS: Int) -> String {
         """
         SET SESSION sql_mode='\(sqlMode)', autocommit=1, max_statement_time=\(Double(statementMs) / 1000), wait_timeout=\(waitTimeoutS), \
-        session_track_schema=1, session_track_state_change=1, session_track_system_variables='*'
+        session_track_schema=1, session_track_state_change=1, session_track_system_variables=\(TrackingSettings.trackedVariables)
         """
     }
 }
@@ -75,7 +75,7 @@ extension LocalSession {
     func keep(sqlMode: String) { if options.sqlMode == nil { options.sqlMode = sqlMode } }
 
     /// Its queries may ask for the row that it inserted last.
-    var asksForLastRow: Bool { pinned?.variables[SessionDefaults.autoIsNull] == "ON" }
+    var asksForLastRow: Bool { ["ON", "1"].contains(pinned?.variables[SessionDefaults.autoIsNull]) }
 
     /// What the session has otherwise than the server's sessions begin with.
     var shape: SessionShape {
