@@ -24,7 +24,8 @@ package struct ServerLogin: Sendable {
             case .socket(let path): [("socket", path), ("protocol", "socket")]
             case .tcp(let host, let port): [("host", host), ("port", "\(port)"), ("protocol", "tcp")]
             }
-        var lines = ""
+        // From MariaDB 11.4 on, these programs otherwise refuse a server without TLS, which the node's own connections accept.
+        var lines = "loose-ssl-verify-server-cert=0\n"
         for (name, value) in place + [("user", user), ("password", password)] {
             guard ServerPaths.isSpeakable(value) || value.isEmpty else { throw .unwritable(what: "the address or account of the database") }
             lines += "\(name)=\(Quoting.text(value, in: "\""))\n"

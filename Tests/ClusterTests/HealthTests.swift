@@ -22,7 +22,7 @@ extension WholeClusters {
             try Cluster.run(["http": #"{"listen": "127.0.0.1:0", "tags": {"dc": "east"}}"#]) { cluster in
                 let (first, second) = (cluster.slave(1), cluster.slave(2))
                 try waitUntilWell(cluster)
-                #expect(first.metric("disk_low") == 0 && first.metric("disk_free_bytes") ?? 0 > 0)
+                try waitUntil("the disk has been measured") { first.metric("disk_low") == 0 && first.metric("disk_free_bytes") ?? 0 > 0 }
                 try first.reload(["limits": #"{"diskFreeBytesMin": \#(1 << 50)}"#])
                 try waitUntil(all: cluster.nodes, report: "MiB free")
                 try waitUntil("the metric says so") { first.metric("disk_low") == 1 }

@@ -20,7 +20,7 @@ struct AccountTests {
             lab.sql("SELECT User, Host, plugin FROM mysql.user WHERE User IN (\"\", \"root\")", as: "root").output == "root\tlocalhost\tunix_socket\n"
         )
         #expect(lab.sql("SHOW DATABASES LIKE \"test\"", as: "root").output.isEmpty)
-        let binlog = Lab.shell("mariadb-binlog --no-defaults '\(lab.directory)/mariadb/'binlog.0*")
+        let binlog = Lab.shell("mariadb-binlog --no-defaults '\(lab.directory)/mariadb/'binlog.0*[0-9]")
         #expect(binlog.code == 0 && !binlog.output.contains("gate") && !binlog.output.contains("GRANT"), "\(binlog.output)")
         try await watched.stop()
     }
