@@ -28,7 +28,7 @@ import ReplicationLog
 
     package init(_ context: NodeContext) { self.context = context }
 
-    /// Makes commits after `position` wait for `release(upTo:)`. If `holds` is false, they are only counted.
+    /// Makes commits after `position` wait for `releaseCommits(upTo:)`. If `holds` is false, they are read from the binlog but not delayed.
     func holdCommits(after position: Position, holds: Bool, mayBegin: @escaping @LoopActor () -> Bool) {
         guard !readsAlways || holdsCommits != holds else { return }
         leaveAll()
@@ -38,7 +38,7 @@ import ReplicationLog
         begin(after: position)
     }
 
-    /// Reopens the stream, because the server can no longer be trusted to send events or accept acknowledgements on the old connection.
+    /// Reopens the binlog stream. Call when the database may have stopped sending events or accepting acknowledgements on the old connection.
     func readAgain() {
         guard stream != nil else { return }
         leaveAll()
@@ -68,7 +68,8 @@ import ReplicationLog
     /// Registers a slave, which joins the shared stream now or once it has caught up.
     package func add(_ feed: SlaveFeed, after position: Position) {
         followers.append(feed)
-        // A node that just started may not know its binlog's end yet. Waiting commits are always read again, even if the slaves have them.
+        // Just after startup the applied position may trail the binlog, so the slave's position can be the later one. Delayed commits
+        // must be read even if the slave has them, so in that mode the stream starts at the applied position.
         if stream == nil { begin(after: holdsCommits ? context.applied.value : max(position, context.applied.value)) }
     }
 
@@ -82,10 +83,10 @@ import ReplicationLog
 
     package func batch(_ number: Int) -> EventRing.Batch? { ring.batch(number) }
 
-    /// Whether that batch is no longer buffered, which means a slave at it has fallen behind.
+    /// Whether batch `number` is no longer buffered. A slave that needs it must read the binlog itself.
     func hasDropped(_ number: Int) -> Bool { stream == nil || number < ring.first }
 
-    /// The format description that a slave needs before the first event. Empty if it is still to come in the stream.
+    /// The format description event that a slave needs before any other event. Empty if the stream has not delivered it yet.
     package var format: [UInt8] { stream?.format ?? [] }
 
     /// Called when a slave has consumed batches.

@@ -10,8 +10,7 @@ import NodeLogging
 import Replication
 import Telemetry
 
-/// Blocks the master's commits until a quorum has them on disk: counts the slaves' acknowledgements and makes the database wait for that
-/// count.
+/// Blocks each commit on the master until a quorum has the transaction on disk, as counted from the slaves' acknowledgements.
 ///
 /// The wait uses MariaDB's semi-synchronous replication in AFTER_SYNC mode, with this node as the only semi-sync replica. A transaction is
 /// in the synced binlog, but neither committed nor visible, until the node acknowledges it.
@@ -27,7 +26,7 @@ import Telemetry
         case afterCommit(String)
     }
 
-    /// The grace period before a lost quorum is reported.
+    /// How long the quorum must stay unreachable before it counts as lost.
     private static let lossGraceMs = 1000
 
     private unowned let host: any MasterDelegate
@@ -36,19 +35,18 @@ import Telemetry
     package private(set) var tracker: QuorumTracker
     package private(set) var state = State.open
     private var isDatabaseUp = false
-    /// With a witness, commits pass through the gate even if they wait only for this node, because the witness must know the in-sync set.
+    /// Whether commits are gated even if they wait only for this node. True with a witness, which must know the in-sync set.
     private var waitsAlways = false
     private var isClosed = false
     /// The loop time at which the quorum was lost, or nil while enough slaves are reachable.
     private var lostSinceMs: Int?
     private var isLossReported = false
-    /// The database's binlog position at startup. The watermark must reach it before clients are served.
+    /// The end of the binlog when the database started. A quorum must hold the log up to here before clients are served.
     private var tail: Position?
     private var whenSafe: (@LoopActor (String?) -> Void)?
     /// The positions that are durable here but not yet on a quorum, each with the time its wait began.
     private var waiting: Deque<(position: Position, sinceNs: UInt64)> = []
     private static let waitingMax = 1024
-    /// Called when the commit position advances.
     package var moved: (@LoopActor () -> Void)?
 
     /// Called when the quorum's watermark advances, whether or not commits wait for it.
@@ -65,14 +63,14 @@ import Telemetry
 
     package var copies: Int { tracker.copies }
     package var isWanted: Bool { tracker.copies > 1 || waitsAlways }
-    /// Whether every commit goes through the gate, so that no client gets a response too early.
+    /// Whether the gate is in effect, so that no client gets a response before a quorum has its write.
     package var isHolding: Bool {
         switch state {
         case .armed, .afterCommit: isDatabaseUp
         case .open, .arming: false
         }
     }
-    /// Whether the database must make commits wait. Nil while that is being configured, and if the database cannot do it.
+    /// Whether semi-sync must be enabled on the database. Nil while it is being enabled, or if the database cannot enable it.
     package var requiresSemiSync: Bool? {
         switch state {
         case .open: isWanted ? nil : false
@@ -89,8 +87,7 @@ import Telemetry
 
     // MARK: The database
 
-    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving clients. `done` receives an error message
-    /// or nil.
+    /// Configures semi-sync and waits until a quorum has the existing binlog. Call before serving. `done` receives an error message or nil.
     package func databaseIsUp(binlog: Position, done: @escaping @LoopActor (String?) -> Void) {
         guard !isClosed else { return done("this node is no longer master") }
         isDatabaseUp = true
@@ -117,7 +114,7 @@ import Telemetry
         if case .armed = state { state = .arming }
     }
 
-    /// A message explaining why serving or committing is blocked on the slaves, or nil if it is not.
+    /// A message explaining why this master cannot start serving or cannot commit, or nil if nothing blocks it.
     var blockedMessage: String? {
         if let gap = fanout.gap {
             return "Writes are blocked permanently on this master: \(gap), because a client set gtid_seq_no, and no other node accepts the gap. "
@@ -131,7 +128,7 @@ import Telemetry
         state = .arming
         context.applied.limit = tracker.watermark
         context.database.setSemiSync(true) { [self] result in
-            // A node was removed in the meantime, and a statement queued after these disables semi-sync again.
+            // Commits no longer need to wait, because a node was removed meanwhile. The statement that disables semi-sync is already queued.
             guard isWanted else { return done(nil) }
             switch result {
             case .success: state = .armed
@@ -168,8 +165,8 @@ import Telemetry
                 isWanted ? "commits wait for other nodes from now on" : "commits wait for no other node from now on", ["nodes": "\(copies)"])
         }
         if isWanted, !wasWanted {
-            // Earlier commits were valid under the previous quorum rule. Read the position and set the limit atomically, because client
-            // writes are being answered concurrently.
+            // Earlier commits were valid under the previous quorum rule, so they count as replicated. `beginLimit` reads the position
+            // and sets the limit in one atomic step, because clients keep writing.
             tracker.assume(isDatabaseUp ? context.applied.beginLimit() : context.applied.value)
             if isDatabaseUp { armRunning() }
         } else if !isWanted, wasWanted {
@@ -179,7 +176,7 @@ import Telemetry
     }
 
     private func armRunning() {
-        // After closing, this would set a limit on the applied position that is never lifted.
+        // On a closed gate, enabling semi-sync would limit the applied position, and nothing would lift that limit.
         guard !isClosed else { return }
         context.database.readPositions { [self] result in
             guard !isClosed, isWanted, isDatabaseUp, state == .open else { return }
@@ -214,7 +211,7 @@ import Telemetry
         // Release the waiting commits before disabling semi-sync. Otherwise the database would commit transactions that were never counted.
         fanout.releaseAllCommits()
         (state, lostSinceMs, isLossReported, waiting) = (.open, nil, false, [])
-        // The slaves stop waiting for the commit position too, and are notified immediately if that changes again.
+        // Notify the slaves that they may now apply transactions without waiting for a commit position.
         moved?()
         guard isDatabaseUp else { return }
         context.database.setSemiSync(false)
@@ -222,7 +219,6 @@ import Telemetry
 
     // MARK: Counting
 
-    /// Records that the log is durable on this node up to `position`.
     package func written(_ position: Position) {
         if isWanted, ownDurable < position, waiting.count < Self.waitingMax { waiting.append((position, EventLoop.now())) }
         if tracker.ownIsDurable(to: position) { watermarkMoved() }
@@ -274,7 +270,7 @@ import Telemetry
 
     var isQuorumLost: Bool { lostSinceMs.map { EventLoop.nowMs() - $0 >= Self.lossGraceMs } ?? false }
 
-    /// The error for a write that would only block because the quorum is lost.
+    /// The error that refuses a write while the quorum is lost, because the write would block. Nil otherwise.
     var lossError: ReplyError? {
         guard isQuorumLost else { return nil }
         return ReplyError(

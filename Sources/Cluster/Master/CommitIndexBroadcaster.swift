@@ -6,9 +6,9 @@ import Replication
 /// Schedules the broadcast of the commit position to the slaves: at the end of the loop turn, or after a short batching delay under heavy
 /// load.
 ///
-/// Each broadcast wakes every slave's node and database, and no commit waits for it.
+/// Batching pays off because each broadcast wakes every slave's node and database. It delays no commit on the master.
 @LoopActor package final class CommitIndexBroadcaster: TurnEndWork {
-    /// Above this transaction rate, one message covers all commits within `gatherMs`.
+    /// At this transaction rate or above, one message covers all commits within `batchingDelayMs`.
     private static let gathersFromPerSecond = 1000
     private static let gatherMs = 4
 
@@ -24,7 +24,6 @@ import Replication
         self.tell = tell
     }
 
-    /// Records a new commit position.
     package func moved(to commitment: CommitLimit) {
         defer { before = commitment }
         // The slaves must learn of the limit before they receive any transaction that has to wait for it.

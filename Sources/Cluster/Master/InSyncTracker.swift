@@ -9,7 +9,7 @@ import NodeLogging
 import PeerProtocol
 import PeerTransport
 
-/// The leader's side of a witness: tracks the in-sync set, has the witness record it, and determines which nodes must hold a write.
+/// Tracks the in-sync set, the data nodes that must hold every write in a cluster with a witness, and has the witness store that set.
 @LoopActor package final class InSyncTracker {
     private unowned let master: MasterRole
     /// Nil if there is no witness, or until commits are certain to wait for all data nodes.
@@ -29,7 +29,7 @@ import PeerTransport
     /// The nodes that must all hold a write. Nil if there is no witness, in which case `replication.acks` sets the number.
     package var counted: [NodeID]? { machine?.counted ?? (configuration.witness == nil ? nil : configuration.holders) }
 
-    /// Whether an unreachable node will soon be dropped from the in-sync set, so that writes only need to wait for that.
+    /// Whether the witness is connected, so that an unreachable node will soon leave the in-sync set and stop blocking writes.
     var mayShrink: Bool {
         guard machine != nil, let witness = configuration.witness else { return false }
         return master.slaves.contains { $0.member?.id == witness && $0.isMatched }
@@ -45,7 +45,7 @@ import PeerTransport
 
     // MARK: Starting and stopping
 
-    /// Starts tracking after an election. Nothing is committed in the epoch until all counted nodes have the marker.
+    /// Starts tracking after an election. Nothing commits in the new epoch until all required nodes have `marker`, its first log entry.
     package func begin(marker: GTID) {
         guard configuration.witness != nil else { return }
         machine = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), configuration: configuration)

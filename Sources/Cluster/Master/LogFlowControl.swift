@@ -8,17 +8,17 @@ import Replication
 @LoopActor package final class LogFlowControl {
     private let channel: Channel
     private var window: FlowControlWindow
-    /// The frames that are not fully sent yet. The producer stops as soon as there is one.
+    /// The frames that are not fully sent yet. The producer pauses while this queue is not empty.
     private var waiting: Deque<PendingEventsFrame> = []
     private var isSending = false
 
     package init(_ context: NodeContext, _ channel: Channel) {
         self.channel = channel
-        // Five heartbeats are sent per election timeout, and their responses must arrive before it expires.
+        // Aim for a delay of one heartbeat interval, a fifth of the election timeout, so that heartbeats are answered in time.
         window = FlowControlWindow(goalMs: context.settings.failover.electionTimeoutMs / 5, bytesMax: context.settings.replication.sendBufferBytes)
     }
 
-    /// Whether the producer must stop writing until the slave acknowledges more bytes through `taken`.
+    /// Whether the producer must stop writing until the slave acknowledges more bytes.
     package var isFull: Bool { !waiting.isEmpty }
 
     package func write(_ frame: [UInt8]) {
@@ -45,7 +45,7 @@ import Replication
     /// Records the total bytes that the slave has consumed. Returns false if that total is impossible.
     package func taken(_ total: UInt64) -> Bool { window.taken(upTo: total, nowMs: EventLoop.nowMs()) }
 
-    /// Sends the queued frames if there is room. Returns true if the flow was full and no longer is.
+    /// Sends the queued frames if there is room. Returns true if this emptied the queue, so that the producer may continue.
     package func goOn() -> Bool {
         guard isFull, !isSending else { return false }
         send()

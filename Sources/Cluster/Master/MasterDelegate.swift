@@ -21,7 +21,7 @@ package import SystemIO
     var clusterProblem: String? { get }
     /// This node's own problems, whatever its role; nil if it has none.
     var localProblem: String? { get }
-    /// The suffix of a write refusal that says whether reads still work.
+    /// The text appended to a write refusal to tell the client whether reads still work.
     var readAvailabilityHint: String { get }
     /// The `server_id` under which the database logs its writes.
     var serverID: UInt32 { get }
@@ -36,7 +36,7 @@ package import SystemIO
     func slaveFellSilent(_ id: NodeID)
     /// Replicates the MEMORY tables again, because a slave's database restarted and its copies are empty.
     func replicateMemoryTables()
-    /// Checks whether the database can still do a master's work.
+    /// Checks whether this node's database is healthy enough for the node to remain master.
     func checkMasterFitness()
     /// Steps down in favor of `rival`, which the other members follow as their master.
     func giveWay(to rival: NodeID)

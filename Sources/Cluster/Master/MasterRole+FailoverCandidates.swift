@@ -4,11 +4,10 @@ import EventLoop
 import NodeCore
 import Replication
 
-/// Selection of failover candidates.
 extension MasterRole {
     /// The most up-to-date voter among the slaves that report a healthy state.
     package var bestCandidate: Member? {
-        // A slave that lacks part of the log this elected node must ship would depose it without being able to replace it.
+        // During a takeover, exclude slaves that lack part of this node's log: their campaign would depose this node but could not win.
         let least = takeover.map { Position($0.marker) } ?? .start
         let able = slaves.filter { $0.isMatched && $0.ack.state.isReplicating && $0.ack.received >= least }
         let members = able.compactMap { slave in
@@ -17,7 +16,7 @@ extension MasterRole {
         return members.max { ($0.1.received, $0.1.applied) < ($1.1.received, $1.1.applied) }?.0
     }
 
-    /// Returns the reason that slave's database cannot apply the log, or nil if it reported none.
+    /// Returns the reason the database of slave `id` cannot apply the log, or nil if the slave reported no failure.
     package func applyTrouble(of id: NodeID) -> String? { slaves.first { $0.member?.id == id }?.applyTrouble }
 
     func applyTroubleHint(_ id: NodeID) -> String {
@@ -55,7 +54,7 @@ extension MasterRole {
         )
     }
 
-    /// Whether that slave has all of the log on its disk and in its database.
+    /// Whether slave `id` has the whole log on disk and has applied it.
     package func hasEverything(_ id: NodeID) -> Bool {
         guard let slave = slaves.first(where: { $0.member?.id == id }), slave.isMatched, isAllKnown else { return false }
         return slave.ack.received >= logEnd && slave.ack.applied >= logEnd

@@ -17,8 +17,8 @@ extension MasterRole {
         }
     }
 
-    /// Whether the member is silent and another node now has its address. Its data directory is then lost, or it would have reported a new
-    /// address.
+    /// Whether the member is silent and another node now has its address. Such a member has lost its data directory: if it had only moved,
+    /// it would have reported its new address.
     private func isStale(_ member: Member) -> Bool {
         let silentMs = EventLoop.nowMs() - (lastHeardMs[member.id] ?? membershipDriver.beganMs)
         return silentMs > context.settings.replication.peerTimeoutMs && successor(of: member) != nil
@@ -29,9 +29,10 @@ extension MasterRole {
         slaves.first { $0.isMatched && $0.member?.address == member.address }?.member.flatMap { membershipDriver.configuration.member($0.id) }
     }
 
-    /// Removes the stale member as `.remove` does. Its lost copy counted toward acknowledged writes, so the removal is a separate
-    /// membership change, made after its successor became a voter. Each change is refused until enough of the remaining nodes have the
-    /// whole log.
+    /// Removes the stale member as `.remove` does, once the node at its address has become a voter.
+    ///
+    /// Acknowledged writes counted on the lost copy, so the promotion and the removal are separate membership changes. Each is refused
+    /// until enough of the remaining nodes have the whole log.
     private func replace(_ ghost: Member) {
         guard let successor = successor(of: ghost), successor.kind != .learner || ghost.kind == .learner else { return }
         let log = context.log

@@ -71,14 +71,14 @@ extension MasterRole {
         }
         let list = all.compactMap { slave -> String? in
             let who = "node \(slave.id) at \(slave.address)"
-            // A joining slave has not reported its state yet. With a full disk it rejoins repeatedly.
+            // A slave in state `joining` counts as a problem too, because a slave with a full disk rejoins again and again.
             guard slave.state.isReplicating else {
                 return "\(who) is \(slave.state)" + applyTroubleHint(slave.id) + remedyHint(slave.id)
             }
             return slave.lagMs.flatMap { $0 > NodeStatus.lagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
         }
         guard list.isEmpty else { return "This master serves, but \(list.joined(separator: "; "))." }
-        // A problem that all nodes have, such as paused failover, is reported once.
+        // Omit a slave's problem if the master has the same one, such as paused failover, so that it is reported only once.
         let reports = slaves.compactMap { slave in
             slave.member.flatMap { member in
                 slave.problem.flatMap { $0 == host.localProblem ? nil : "Node \(member.id) at \(member.address) reports: \($0)" }

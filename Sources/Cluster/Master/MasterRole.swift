@@ -30,11 +30,11 @@ import SystemIO
     package private(set) lazy var inSync = InSyncTracker(self)
     package private(set) var takeover: TakeoverDriver?
     var forcedLead = ForcedLeadership()
-    /// The journal, which holds the log until the database has applied all of it.
+    /// The journal during a takeover, when it holds transactions that the database has yet to apply. Nil otherwise.
     package var journal: Journal? { takeover?.replica.journal }
     /// The journal after the takeover, kept while slow slaves still read it.
     private var oldJournal: Journal?
-    /// The writers of this master's log, or nil until they are known.
+    /// Which server IDs wrote which ranges of this master's log, or nil until that is known.
     package private(set) var history: LogHistory?
     private lazy var news = CommitIndexBroadcaster(context.loop) { [unowned self] in broadcastCommitment() }
     /// The loop time at which each disconnected member was last heard from.
@@ -76,7 +76,7 @@ import SystemIO
         rounds.sendHeartbeat = { [unowned self] in sendHeartbeats() }
     }
 
-    /// Starts the role. Call once the node has installed it.
+    /// Starts the role. Call after the node has made it the active role.
     package func begin() {
         context.replicationLog.beginRetention { [weak self] in self?.lowestReceived ?? .start }
         // This runs in the same loop turn in which the node became leader, so no link can arrive in between.
@@ -109,7 +109,7 @@ import SystemIO
         } else {
             gate.configure(voters: Set(membershipDriver.configuration.holders).union([context.id]), copies: membershipDriver.copies)
         }
-        // The unreachable nodes may no longer count toward the quorum.
+        // The new configuration may not need the unreachable nodes, in which case the quorum is no longer lost.
         if gate.isQuorumLost { countReachable() }
     }
 
@@ -234,7 +234,7 @@ import SystemIO
         return member
     }
 
-    /// Removes a member. Calls `done` once any future master must know of the removal.
+    /// Removes a member. Calls `done` when enough nodes have stored the change that any future master will have it.
     package func remove(_ id: NodeID, _ done: @escaping @LoopActor (Result<Member, ReplyError>) -> Void) {
         let found: Member
         do throws(ReplyError) { found = try membershipDriver.remove(id) } catch { return done(.failure(error)) }
@@ -265,9 +265,9 @@ import SystemIO
         // A former leader must not send heartbeats.
         guard !isStopped else { return }
         for commit in context.applied.takeCommits() { lag.passed(commit.position, nowMs: commit.atMs) }
-        // Only the poll sees writes that bypassed this node.
+        // Also sample the current position, because writes made directly on the database are missing from the commits above.
         lag.passed(position, nowMs: EventLoop.nowMs())
-        // Keep the commit times while a slave is unreachable. They are needed to compute its lag when it returns.
+        // Discard old commit times only if all slaves are connected. An unreachable slave's lag is computed from them when it returns.
         if !nodes().contains(where: { $0.role == .slave && $0.state == .away }) {
             lag.applied(byAll: slaves.filter { !$0.isWitness }.map(\.ack.applied).min() ?? position)
         }
@@ -300,7 +300,7 @@ import SystemIO
     }
 
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
-        // The writes acknowledged by earlier masters are known only once this epoch's first entry is committed and applied.
+        // Refuse during a takeover: the database may still lack writes that earlier masters acknowledged.
         guard takeover == nil else { return done(.failure(ReplyError(.masterUnreachable, "the new master takes over; try again shortly"))) }
         rounds.confirm(done)
     }
@@ -310,7 +310,7 @@ import SystemIO
     /// Handles a slave's progress report. `before` is its previous report.
     package func progressed(_ slave: SenderDriver, since before: Frame.Ack) {
         guard let member = slave.member, context.membership.list.holds(member) else { return }
-        // A slave that is taking a snapshot also counts as following this master.
+        // Count the heartbeat response even if the slave is taking a snapshot, because it still confirms this node's leadership.
         if slave.ack.heartbeat != before.heartbeat {
             if let sent = sentMs[slave.ack.heartbeat] { host.elections.heard(from: member.id, sentMs: sent) }
             rounds.check()

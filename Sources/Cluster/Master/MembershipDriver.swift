@@ -23,7 +23,6 @@ package import SystemIO
     package let beganMs = EventLoop.nowMs()
     /// Returns the nodes that currently follow this master.
     package var present: @LoopActor () -> Set<NodeID> = { [] }
-    /// Called when the list has changed.
     package var changed: (@LoopActor () -> Void)?
 
     /// The reason a membership change was not made.
@@ -40,14 +39,13 @@ package import SystemIO
     }
 
     package var configuration: Configuration { context.membership.configuration }
-    /// All members except this node.
     package var others: [Member] { configuration.members.filter { $0.id != context.id } }
-    /// Whether nodes may be admitted.
+    /// Whether this master has stored its own member list and can admit nodes.
     var hasBegun: Bool { changes != nil }
     /// The nodes known to have the current list on disk.
     package var installedBy: Set<NodeID> { changes?.installedBy ?? [] }
 
-    /// Takes ownership of the list as the new leader. The list is durable on return. `marker` is the epoch's first entry, if it has one.
+    /// Takes over the member list as the new leader, and stores it before returning. `marker` is the epoch's first log entry, or `.start`.
     package func begin(marker: Position) throws(Problem) {
         guard let address = NodeAddress(context.address) else { throw .refused(.unwritable) }
         let own = Member(id: context.id, uuid: context.directory.state.uuid, address: address, kind: .voter)
@@ -57,13 +55,11 @@ package import SystemIO
         try perform(actions, begun)
     }
 
-    /// Stops admitting nodes.
     package func end() { changes = nil }
 
     // MARK: Waiting for commit
 
-    /// Calls `done` with true once any future leader must have the list, or with false if that takes longer than
-    /// `replication.ackTimeoutMs`.
+    /// Calls `done` with true once enough nodes store the list that any future leader has it, or with false after `replication.ackTimeoutMs`.
     func whenSettled(_ done: @escaping @LoopActor (Bool) -> Void) {
         lastWaiting += 1
         let number = lastWaiting
@@ -94,7 +90,7 @@ package import SystemIO
         MemberChanges.Facts(rules: context.electionRules, quorum: gate.tracker, logEnd: gate.ownDurable, present: present())
     }
 
-    /// Makes a change durably. If storing fails, the change is not made.
+    /// Makes a membership change and stores it. If storing fails, the change is not made.
     private func change<Value>(
         _ make: (inout MemberChanges, MemberChanges.Facts) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
     ) throws(Problem) -> Value {
@@ -118,7 +114,6 @@ package import SystemIO
     package func remove(_ id: NodeID) throws(ReplyError) -> Member {
         do throws(Problem) {
             let gone = try change { changes, facts throws(MembershipRefusal) in try changes.remove(id, facts) }
-            // Also end the sessions that the node forwarded for its clients.
             host.slaveFellSilent(id)
             return gone
         } catch .refused(.tooFewLeft(let away)) {
@@ -136,7 +131,7 @@ package import SystemIO
     package func promote(_ id: NodeID, keepsUp: Bool) {
         guard keepsUp, let member = configuration.member(id), member.kind == .learner else { return }
         do throws(Problem) {
-            // The first attempt may only change the quorum, so try twice.
+            // Try twice, because the first call may only adjust the commit quorum and leave the node a learner.
             for _ in 0..<2 where configuration.member(id)?.kind == .learner {
                 try change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
             }
@@ -182,7 +177,7 @@ package import SystemIO
     /// The number of nodes that must hold a write in a cluster without a witness.
     package var copies: Int { changes?.copies(context.electionRules) ?? context.electionRules.copies(max(1, configuration.holders.count)) }
 
-    /// Records that a node with only an older list can no longer be elected.
+    /// Records that no node can win an election under an earlier member list.
     func oldListsCannotElect() {
         changes?.oldListsCannotElect()
         do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch {
@@ -195,7 +190,7 @@ package import SystemIO
     package func installed(by id: NodeID, _ stamp: String) -> Bool {
         guard let stamp = ConfigurationStamp(text: stamp), let before = changes?.othersMayElect else { return false }
         changes?.installed(by: id, stamp)
-        // This may have been the last node that could have elected another master under an older list.
+        // Once node `id` has the new list, the older lists may be unable to elect another master. An empty change re-evaluates that.
         guard before, !context.hasAutomaticFailover else { return false }
         do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch { return false }
         return changes?.othersMayElect == false

@@ -16,13 +16,14 @@ import NodeCore
 
     let context: NodeContext
     let history: LogHistory?
-    /// The master's database does not have the whole log yet.
+    /// Whether the master is still taking over, so that its database does not have the whole log yet.
     let isTakingOver: Bool
 
     /// - Parameter ends: the last transaction of each writer in the slave's log, oldest first.
     func find(for ends: [GTID], of member: Member, _ done: @escaping @LoopActor (Verdict) -> Void) {
         guard let last = ends.last, context.settings.database.mode == .external, !isTakingOver else { return done(verdict(ends, member)) }
-        // Sessions that are older than the node log under the server's former id, so the history of the master's start is not enough.
+        // On an external database, sessions opened before this node started still log under the previous server ID. `history` lacks
+        // their writes, so read the current GTID state.
         context.database.readPositions { result in
             let state = (try? result.get().lastByWriter) ?? []
             let isLogged = state.contains { $0.domain == last.domain && $0.server == last.server && $0.sequence >= last.sequence }
@@ -32,12 +33,12 @@ import NodeCore
 
     private func verdict(_ ends: [GTID], _ member: Member) -> Verdict {
         let runs = ends.map { LogHistory.Run(server: $0.server, last: $0.sequence) }
-        // The log reader finds out later whether the log still reaches back to its beginning.
+        // An empty slave resumes at the start of the log. If that part was purged, the log reader reports it later.
         guard let common = runs.isEmpty ? .start : LogHistory(runs, isComplete: false).flatMap({ history?.resumePoint(for: $0) }) else {
             return .needsSnapshot(
                 "the slave's log, which ends at \(Position(ends.last)), has nothing in common with this master's as far as that is known")
         }
-        // A takeover may need a voter's acknowledgement, and there is no snapshot before it ends.
+        // During a takeover, stream to an empty voter anyway: the takeover may need its acknowledgement, and snapshots are unavailable.
         guard common == .start, !context.database.logOrigin.isComplete, !isTakingOver || member.kind == .learner else { return .after(common) }
         return .needsSnapshot("the master's database may hold data that predates its log")
     }

@@ -11,10 +11,10 @@ package import Replication
 
 /// The master's end of one slave's link: feeds events to the `SenderMachine` state machine and performs its actions.
 @LoopActor package final class SenderDriver: ChannelHandler {
-    /// The limit on bytes buffered beyond the kernel's socket buffer. Later frames cannot overtake them.
+    /// The limit on bytes queued beyond the kernel's socket buffer. It is small because heartbeats must wait behind these bytes.
     private static let unsentBytesMax = 64 << 10
 
-    /// A strong reference, because the channel can deliver events until it is gone.
+    /// A strong reference, because the channel can still deliver events after the node has dropped the master role.
     private let master: MasterRole
     private let channel: Channel
     private var link: SenderMachine
@@ -68,7 +68,7 @@ package import Replication
             case .progressed(let ack):
                 let before = self.ack
                 self.ack = ack
-                // The slave's database appears to have restarted.
+                // The slave's database appears to have restarted, which empties its MEMORY tables.
                 if before.isWithoutDatabase, !ack.isWithoutDatabase { master.host.replicateMemoryTables() }
                 master.progressed(self, since: before)
                 taken(ack.taken)
@@ -167,10 +167,9 @@ package import Replication
         sendNews()
     }
 
-    /// The newest protocol version that the slave speaks.
     var version: ProtocolVersion { link.slaveVersion }
 
-    /// The problem that the slave reports for `health`.
+    /// The health problem that the slave reported about itself, or nil if it has none.
     var problem: String? { link.slaveProfile?.problem }
 
     func tell(_ profile: NodeProfile) { if channel.isOpen, !channel.isFull { perform(link.profileChanged(to: profile)) } }
@@ -190,7 +189,7 @@ package import Replication
 
     private func confirm(_ number: UInt64) {
         master.confirmedPosition { [weak self] result in
-            // The requester has its own timeout, so do not queue responses on a congested link.
+            // Drop the response if the link is congested. The slave's request then times out.
             guard let self, self.isReceiving, !self.channel.isFull else { return }
             let answer: Frame =
                 switch result {

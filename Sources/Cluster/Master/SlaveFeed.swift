@@ -20,22 +20,21 @@ package import ReplicationLog
     private var journalStream: FileStream?
     /// Whether the journal has stopped growing. The log then continues in the binlog.
     private var isJournalWhole = false
-    /// Whether the slave's position was found in the log, by the database or in the fanout.
+    /// Whether the slave's resume position was found in the master's log.
     private(set) var hasFormat = false { didSet { if !oldValue { matched?() } } }
-    /// Called when the slave's position has been found in the log.
     package var matched: (@LoopActor () -> Void)?
     private var isClosed = false
     /// The next batch of the fanout, or nil while the feed uses its own reader.
     package private(set) var cursor: Int?
     /// The last complete transaction passed to the link.
     private var shipped: Position
-    /// Called when the master's log lacks what the slave needs.
+    /// Called with a reason when the master's log lacks the transactions that the slave needs next.
     package var gone: (@LoopActor (String) -> Void)?
 
     /// - Parameters:
     ///   - position: the last position that both logs share.
     ///   - serverID: the slave's server ID.
-    ///   - journal: the source of the log until `journalIsWhole()`, or nil if the log is in the binlog.
+    ///   - journal: the source of the log until `journalCompleted()`, or nil if the log is in the binlog.
     package init(
         _ context: NodeContext, _ fanout: BinlogFanout, _ flow: LogFlowControl, after position: Position, serverID: UInt32, journal: Journal?
     ) {
@@ -61,7 +60,7 @@ package import ReplicationLog
 
     private func readJournal(_ journal: Journal) {
         guard (journal.index.first ?? journal.written) <= shipped else { return startDedicatedReader() }
-        // The slave's log is known to match this one up to `shipped`.
+        // The slave's log is known to match the master's up to `shippedPosition`.
         hasFormat = true
         let stream = FileStream.ofJournal(context.loop, journal, after: shipped) { [weak self] frame in
             guard let self else { return false }
@@ -91,7 +90,7 @@ package import ReplicationLog
         guard isJournalWhole, let journal, !isClosed else { return }
         if let journalStream {
             guard journalStream.isAtEnd else {
-                // The last read completes on another queue, so poll for it.
+                // The journal's last read is still running on another queue, so check again shortly.
                 context.loop.after(milliseconds: 5) { [weak self] in self?.leaveJournalAtEnd() }
                 return
             }
@@ -120,7 +119,7 @@ package import ReplicationLog
 
     /// Reads the part of the log that precedes the journal from the binlog files, because the database is down.
     private func readFiles(_ journal: Journal) {
-        // The slave's log is known to match this one up to `shipped`.
+        // The slave's log is known to match the master's up to `shippedPosition`.
         hasFormat = true
         let first = journal.index.first ?? journal.written
         let stream = FileStream.ofBinlogFiles(

@@ -68,10 +68,10 @@ import SystemIO
 
     // MARK: Apply failures
 
-    /// The reason this elected node cannot serve, or nil if no problem is known.
+    /// The reason this elected node cannot serve clients, or nil if no problem is known.
     package var cause: String? { replica.cause }
 
-    /// Periodically checks whether to hand over: another node may by now have the whole log and a database that can apply it.
+    /// While this node cannot serve, periodically checks for a successor: another node may by now have the whole log and be able to apply it.
     private func scheduleFitnessCheck() {
         context.loop.after(milliseconds: Self.fitnessCheckMs) { [weak self] in
             guard let self, !self.isOver else { return }

@@ -16,9 +16,9 @@ package import Telemetry
     var standing: VoterState? { get }
     /// - Parameter isAsked: whether an operator or the master has asked this node to campaign, which works without automatic failover too.
     func standing(isAsked: Bool) -> VoterState?
-    /// Called after the attempt to persist this epoch.
+    /// Called when a new epoch or vote has been written to disk, even if the write failed.
     func began(_ epoch: Epoch)
-    /// Called when this node has won the epoch.
+    /// Called when this node has won the election for `epoch`.
     func lead(_ epoch: Epoch)
     /// Called when this node follows `leader`, which is nil if no leader is known.
     func follow(_ leader: NodeID?, _ epoch: Epoch)
@@ -43,7 +43,7 @@ package import Telemetry
     private var ledMs: Int?
     package private(set) var loss: FailoverTimer
     private var isStopped = false
-    /// Whether the epoch and vote are on disk. Until they are, this node makes no promises to other nodes.
+    /// Whether the epoch and vote are on disk. Until they are, this node neither votes nor campaigns.
     private var isStored: Bool { context.directory.state.hardState == election.hardState }
 
     package init(_ context: NodeContext, for host: any ElectionDelegate, seed: UInt64) {
@@ -88,11 +88,11 @@ package import Telemetry
     /// Call this when data arrives over the leader's link.
     package func heardLeader(_ id: NodeID, epoch: Epoch) {
         let now = EventLoop.nowMs()
-        // A stream calls this for every chunk, so skip repeats within one millisecond.
+        // This runs for every received chunk of the log, so skip repeated calls within one millisecond.
         guard now != lastHeardMs || election.leader != id || epoch != election.epoch else { return }
         (lastHeardMs, ledMs) = (now, now)
         loss.heard(id, nowMs: now)
-        // This is the hot path, so the timer is not rescheduled. It sees the later election deadline when it fires.
+        // This is the hot path, so the timer is not rescheduled. When it fires, `tick` finds that the election deadline has moved.
         let actions = election.heardLeader(id, epoch: epoch, nowMs: now)
         if !actions.isEmpty { perform(actions) }
     }
@@ -108,7 +108,7 @@ package import Telemetry
     package func saw(_ epoch: Epoch) { perform(election.saw(epoch, nowMs: EventLoop.nowMs())) }
     package func resign(_ why: StepDownReason) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
 
-    /// See `ElectionRequest.handsOver`.
+    /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see `ElectionRequest.handsOver`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
         ask(id, .handsOver(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
         perform(election.handOver(to: id))
@@ -127,7 +127,7 @@ package import Telemetry
         guard !isStopped else { return }
         defer { schedule() }
         guard let standing = host.standing, ensureHardStateStored() else { return }
-        // Without automatic failover no node would succeed this leader, so it stays. Reads and writes have their own quorum checks.
+        // Without automatic failover a leader never steps down, because no node would succeed it. Reads and writes check the quorum themselves.
         if election.isLeader, !context.hasAutomaticFailover { return }
         perform(election.ticked(nowMs: EventLoop.nowMs(), standing: standing))
     }
@@ -135,7 +135,7 @@ package import Telemetry
     private func schedule() {
         guard !isStopped else { return }
         context.loop.cancel(timer)
-        // No deadline can be acted on without a voter state or a working disk, so poll at a fixed interval then.
+        // A leader, or a node without a voter state or a stored vote, cannot act on the election deadline, so it polls at a fixed interval.
         let isIdle = election.isLeader || host.standing == nil || !isStored
         let rest = isIdle ? .max : election.dueMs - EventLoop.nowMs()
         timer = context.loop.after(milliseconds: max(1, min(rest, election.electionTimeoutMs / 8))) { [weak self] in self?.tick() }
@@ -162,7 +162,7 @@ package import Telemetry
                 switch message {
                 case .voteRequest(let request): send(.vote(request), to: to)
                 case .timeoutNow(let epoch): send(.timeoutNow(epoch), to: to)
-                // A vote has no meaning except as the response to its request.
+                // A vote can be delivered only as the response to the candidate's request.
                 case .voteReply(let reply): if to == asker { answer.append(.vote(reply)) }
                 case .configuration where to == asker: answer.append(.members(context.membership.text))
                 case .configuration: send(.members(context.membership.text), to: to)
@@ -248,7 +248,7 @@ package import Telemetry
         ask(id, .leads(epoch, byForce: byForce)) { [weak self] replies in
             guard let self else { return }
             if let epoch = replies?.epoch { return self.saw(epoch) }
-            // The peer's member list does not include this node.
+            // A peer replies with its member list instead of an epoch if its list does not accept this node.
             if let text = replies?.members { self.compare(text, of: id) }
         }
     }
@@ -272,7 +272,7 @@ package import Telemetry
             host.install(members: text)
             return []
         }
-        // The two nodes have different member lists.
+        // If this node's member list does not accept the peer's ID, reply with that list instead of handling the request.
         guard context.membership.list.hears(id, uuid: uuid, own: context.id) else {
             return context.directory.state.gaveWay ? [] : [.members(context.membership.text)]
         }
@@ -289,7 +289,7 @@ package import Telemetry
             return []
         case .leads(let epoch, let byForce):
             if byForce, leader != id, ignoresForcedMaster { return [] }
-            // A forced master gives way only after the others have led for a while (see `ForcedLeadership`). Until then it does not reply.
+            // A master promoted by force ignores a rival's announcement. `ForcedLeadership` decides when it must step down.
             if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isForced { return [] }
             if epoch >= election.epoch { perform(election.heardLeader(id, epoch: epoch, nowMs: now)) }
             return [.epoch(election.epoch)]

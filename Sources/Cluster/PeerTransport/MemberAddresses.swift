@@ -1,12 +1,12 @@
 package import ClusterModel
 package import Consensus
 
-/// Tracks members whose address differs from the member list. The next master's list will have the new addresses, but nodes that have all
-/// moved must find each other before they can elect one.
+/// Tracks members whose address differs from the one in the member list. Only a master can update that list, so nodes that have all moved
+/// need these addresses to elect one.
 package struct MemberAddresses {
-    /// The authenticated addresses. Each is valid while the member's listed address is unchanged.
+    /// The addresses at which members authenticated. An entry is valid while the member's listed address is unchanged.
     private var found: [NodeID: (listed: NodeAddress, now: NodeAddress)] = [:]
-    /// The addresses to try next for unreachable members. They are guesses, and are never passed on.
+    /// The addresses to try next for unreachable members. They are never sent to other nodes.
     private var guesses: [NodeID: NodeAddress] = [:]
 
     package init() {}
@@ -31,6 +31,5 @@ package struct MemberAddresses {
         return place.now
     }
 
-    /// Returns the address for the next connection attempt.
     package func next(_ member: Member) -> NodeAddress { guesses[member.id] ?? address(of: member) }
 }

@@ -12,7 +12,7 @@ package import Replication
     package enum Event {
         /// The peer has authenticated as the expected node.
         case ready
-        /// The response to the last `ask`.
+        /// The response to the last request.
         case answered(Frame)
         case snapshot(RPCClientMachine.SnapshotStep)
         /// The connection has ended. This is reported once, and never after `close()`.
@@ -29,7 +29,7 @@ package import Replication
     package private(set) var lastHeardMs = EventLoop.nowMs()
     package var isConnected: Bool { channel != nil }
 
-    /// Whether reading is suspended.
+    /// Whether reading from the peer is suspended.
     package var isPaused = false {
         didSet {
             guard isPaused != oldValue else { return }

@@ -33,9 +33,9 @@ import StatementGate
     private var doubtfulAfter: Position?
     private let applied: AppliedPosition
     let missingRows: MemoryTableErrorSkipper
-    /// Whether a backup tool is copying the database. It stops the applier threads, and its position is valid only while they stay stopped.
+    /// Whether a backup tool is copying the database. The tool stops the applier threads, and they must stay stopped for its GTID to be valid.
     var isCopied = false {
-        // The tool restarts the threads itself, unless it was aborted.
+        // Restart the applier threads, in case the backup tool was aborted before it restarted them.
         didSet { if oldValue, !isCopied, isUp { database.replica.resume() } }
     }
 
@@ -54,11 +54,11 @@ import StatementGate
     struct Positions {
         package let slave: Position
         package let binlog: Position
-        /// Whether the binlog ends with locally written transactions. Recovery of an interrupted DDL statement logs its own cleanup.
+        /// Whether the binlog ends with locally written transactions, such as the cleanup that recovery logs for an interrupted DDL statement.
         let hasOwnTail: Bool
     }
 
-    /// - Parameter own: the node IDs that this database writes under, or wrote under before its node was assigned one.
+    /// - Parameter own: the node IDs whose writes count as local: this node's ID, and the placeholder used before it was assigned one.
     package func positions(own: Set<NodeID>, _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void) {
         let own = Set(own.map { WriterID.idle($0) })
         database.readPositions { result in
@@ -72,8 +72,10 @@ import StatementGate
         }
     }
 
-    /// Makes the database replicate from the local binlog server. `repaired` is set if the binlog is ahead of the position table, after a
-    /// crash between a DDL statement and its position update. The binlog's contents then count as applied.
+    /// Makes the database replicate from the local binlog server.
+    ///
+    /// - Parameter repaired: the binlog's position, if a crash after a DDL statement left the position table behind it. Replication
+    ///   then resumes there.
     package func start(
         port: UInt16, login: LocalBinlogServer.Login, repaired: Position?, doubtfulAfter: Position?, done: @escaping @LoopActor (String?) -> Void
     ) {
@@ -147,7 +149,7 @@ import StatementGate
             if trouble.isLasting { AuditLog.node.add(event, [("after", "\(trouble.after)"), ("error_number", "\(trouble.error)")]) }
         }
         state = .failed(trouble)
-        // Lock waits and full disks are transient. START SLAVE has no effect on running threads.
+        // Retry, because lock waits and full disks are transient. START SLAVE has no effect on running threads.
         if !isCopied { database.replica.resume() }
         watchLater(Self.retryMs)
         looked?(trouble)

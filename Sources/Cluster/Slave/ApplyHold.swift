@@ -21,7 +21,6 @@ package import ReplicationLog
 
     package var isHolding: Bool { relay.hold != nil }
 
-    /// The duration of the current hold.
     var heldMs: Int { isHolding ? EventLoop.nowMs() - beganMs : 0 }
 
     /// Stops sending further transactions for at most `milliseconds`. Returns the last sequence number that may already have been sent.

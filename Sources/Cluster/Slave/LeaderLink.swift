@@ -13,15 +13,13 @@ import SystemIO
 
 /// The consumer of a link to the leader: a slave's receiver or a witness.
 @LoopActor package protocol Follower: AnyObject {
-    /// This node's replication progress.
     var ack: Frame.Ack { get }
     /// Called when the leader has assigned a new node ID and it is stored. Call `done` once the follower uses that ID everywhere.
     func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void)
-    /// Called when the leader has admitted this node. The link then waits for `resume` or `watch`.
+    /// Called when the leader has admitted this node. The follower must then call the link's `requestLog` or `enterHeartbeatOnlyMode`.
     func joined()
     /// Handles an action from the link, after the link's own handling of it.
     func perform(_ action: ReceiverMachine.Action)
-    /// Called when the current link has ended.
     func hungUp()
 }
 
@@ -53,9 +51,9 @@ import SystemIO
     private var retryMs = LeaderLink.retryFirstMs
     private var retry: TimerID?
     private var patience: TimerID?
-    /// The reason for the last refusal, if no events have been accepted since.
+    /// The reason for the last refusal, or nil if log events have been accepted since.
     private var lastRefusal: String?
-    /// The follower sets this when it cannot process the stream. That state lasts until a link is receiving again.
+    /// The link's state. The follower sets a failure state when it cannot process the stream, which lasts until a link is receiving again.
     package var state = State.connecting
     /// Whether backpressure is on: the leader must send no log data beyond what is already in flight.
     private(set) var isHeldBack = false
@@ -80,7 +78,6 @@ import SystemIO
 
     /// The number of the last heartbeat received over the current link.
     var heardHeartbeat: UInt64 { isHeard ? lastHeartbeat?.number ?? 0 : 0 }
-    /// Whether a leader has admitted this node.
     package var isJoined: Bool { leader != nil }
     var isConnected: Bool { link != nil }
     package var masterProfile: NodeProfile? { link?.masterProfile }
@@ -110,9 +107,9 @@ import SystemIO
         start()
     }
 
-    /// Drops a link that belongs to an epoch before `new`, so that nothing more is accepted from it.
+    /// Drops the link if it belongs to an epoch before `new`, so that nothing more is accepted from a deposed leader.
     ///
-    /// Within one epoch the link is kept: its leader may only have been slow, or this node may not have been reading.
+    /// A link of the same epoch stays open: its leader may only have been slow, or this node may not have been reading.
     package func began(_ new: Epoch) {
         guard epoch < new, channel != nil, leader != nil else { return }
         hangUp("another epoch has begun")
@@ -155,7 +152,7 @@ import SystemIO
     private func hangUp(_ why: String) {
         dialer?.cancel()
         dialer = nil
-        // The channel must not report its end to this object again, or a second connection would be opened.
+        // Detach the channel before closing it. Otherwise it would call `ended`, which would open a second connection.
         let old = channel
         channel = nil
         link = nil
@@ -190,7 +187,7 @@ import SystemIO
         retryMs = min(retryMs * 2, Self.retryLastMs)
     }
 
-    /// Replaces the current link with a new one, to switch between receiving and watching.
+    /// Replaces the current link with a new one, to switch between receiving the log and receiving only heartbeats.
     func reopenLink() {
         hangUp("the link is switching modes")
         state = .connecting
@@ -210,7 +207,7 @@ import SystemIO
         makeRoom()
     }
 
-    /// Lets the leader send more of the log, once enough bytes have arrived to be worth reporting.
+    /// Reports the consumed bytes once enough have accumulated, which lets the leader send more of the log.
     private func makeRoom() {
         let waiting = frames.logBytes - taken
         if !isHeldBack, waiting >= FlowControlWindow.ackIntervalBytes { return tell() }
@@ -221,7 +218,6 @@ import SystemIO
 
     private func heardLeader() { if let leader { host.elections.heardLeader(leader, epoch: epoch) } }
 
-    /// Processes the buffered frames.
     func processFrames() {
         do throws(LinkRefusal) {
             while link?.isCutting == false, channel?.isOpen == true, let frame = try frames.next() {
@@ -319,12 +315,12 @@ import SystemIO
         let current = channel
         heardLeader()
         guard channel === current else { return }
-        // Store the epoch first. If a crash made this node forget it, an earlier master could truncate what the node acknowledged in it.
+        // Store the epoch before acknowledging anything. If a crash lost it, an earlier master could truncate acknowledged transactions.
         guard host.elections.ensureHardStateStored() else { return lost("the epoch can't be stored") }
         follower.joined()
     }
 
-    /// Requests the log after this node's end. `ends` holds the last transaction of each writer in this node's log, oldest first.
+    /// Requests the log that follows this node's last transaction. `ends` holds the last GTID of each writer in its log, oldest first.
     package func resume(_ ends: [GTID]) { perform(link?.resume(ends) ?? []) }
 
     /// Exchanges only heartbeats and progress reports, without receiving the log.
@@ -333,7 +329,7 @@ import SystemIO
         tell()
     }
 
-    /// Starts accepting events, now that this node's log ends at the last position it shares with the leader's.
+    /// Starts accepting events. Call once this node's log ends at the last position it shares with the leader's.
     ///
     /// - Parameter isSound: false if a local problem is likely to drop the link again at once. The backoff is then not reset.
     package func matched(isSound: Bool = true) {

@@ -32,7 +32,6 @@ package import ReplicationLog
     private let unauthenticated: PreAuthConnectionLimiter
     private var listener: Listener?
     private var sessions: [ObjectIdentifier: RelaySession] = [:]
-    /// The number of connections accepted so far.
     package private(set) var lastConnection: UInt32 = 0
     package var port: UInt16 { listener?.port ?? 0 }
 
@@ -41,24 +40,22 @@ package import ReplicationLog
         didSet { if limit > oldValue { journalGrew() } }
     }
 
-    /// A temporary cap on the sequence numbers sent, in addition to `limit`. See `ApplyHold`.
+    /// A cap on the sequence numbers sent, in addition to `sequenceLimit`. See `ApplyHold`.
     package var hold: UInt64? {
         didSet { journalGrew() }
     }
 
-    /// The last sequence number that may be sent now.
     fileprivate var upTo: UInt64 { min(limit, hold ?? .max) }
 
     /// Called when the journal does not contain the position that the database requested.
     package var notReaching: (@LoopActor (Position) -> Void)?
-    /// Called when a journal file is corrupt.
     package var damaged: (@LoopActor () -> Void)?
 
     /// Ports that unprivileged users cannot bind and that IANA has not assigned.
     private static let privilegedPorts: ClosedRange<UInt16> = 954...988
 
-    /// - Parameter isOutlived: whether the database survives if this process is killed. It would then trust any process that binds the
-    /// port.
+    /// - Parameter isOutlived: whether the database keeps running if this process is killed. It would then replicate from any process that
+    ///   binds the port, so a privileged port is preferred.
     package init(_ loop: EventLoop, _ log: NodeLog, _ journal: Journal, isOutlived: Bool = false) throws {
         self.loop = loop
         self.log = log
@@ -114,7 +111,7 @@ package import ReplicationLog
         sessions[ObjectIdentifier(session)] = nil
     }
 
-    /// Stops a database from requesting the journal. A database that replicates from another source is left unchanged.
+    /// Stops the database's replication if its source is a local binlog server. Replication from any other source is left unchanged.
     package static func dismissReplica(_ database: LocalDatabase, done: @escaping LocalDatabase.Done<Void>) {
         database.replica.disconnect(ifUserIs: user, done: done)
     }
@@ -132,7 +129,7 @@ package import ReplicationLog
     private static let cachedReadsMax = 4
     private static let readQueue = DispatchQueue(label: "ddbnode.relay-read")
 
-    /// A strong reference, because the channel can deliver events until it is gone.
+    /// A strong reference, because the channel can still deliver events after the server's owner has released it.
     private let endpoint: LocalBinlogServer
     private let channel: Channel
     private var session: ReplicaSession
@@ -156,7 +153,7 @@ package import ReplicationLog
         }
     }
 
-    /// An ID that no node uses, not even an unnamed slave. The database only checks that it differs from its own.
+    /// A server ID that no node uses, even before it is assigned a node ID. The database only checks that it differs from its own.
     private static let masterServerID = UInt32.max - 1
 
     package func begin() {

@@ -7,8 +7,8 @@ package import NodeLogging
 import Replication
 import ReplicationLog
 
-/// Monitors a log that ends before the position the node once acknowledged, because its disk lost data. The link fetches the lost part like
-/// any other backlog. Until then the node cannot be elected, and it votes as if it still had the whole log.
+/// Detects that the disk has lost log data which this node once acknowledged. Until the link has fetched that data again, the node cannot
+/// be elected, and it votes as if it still had the whole log.
 @LoopActor package final class LogLossMonitor {
     private unowned let slave: SlaveRole
     private var lost = LostTailRecovery()
@@ -21,7 +21,7 @@ import ReplicationLog
     private var journal: Journal { slave.journal }
     private var replica: Replica { slave.replica }
 
-    /// The acknowledged position. Votes use it if it is beyond the end of the log.
+    /// The highest position that this node has acknowledged. In elections it replaces the end of the log if it is later.
     package var acknowledged: LogEnd { journal.promise.logEnd }
 
     /// Whether acknowledged data is missing. False while the end of the log is still unknown.
@@ -45,8 +45,7 @@ import ReplicationLog
         if lost.isSettled(leaderEnd: heartbeat.position, epoch: slave.link.epoch, durable: journal.received) { settle() }
     }
 
-    /// Lowers the acknowledged mark to the end of the journal. The leader lacks anything beyond it, so that is not part of the cluster's
-    /// log.
+    /// Lowers the stored acknowledged position to the journal's end. The leader has nothing later, so the lost part is not in the cluster's log.
     private func settle() {
         isSettling = true
         journal.promise(only: journal.received) { [weak self] problem in

@@ -46,7 +46,7 @@ package import NodeLogging
         replica.setSkipsRowErrors(false)
     }
 
-    /// The table in MariaDB's message: `Could not execute Update_rows_v1 event on table shop.users; …`
+    /// Extracts the table name from MariaDB's message: `Could not execute Update_rows_v1 event on table shop.users; …`
     package static func table(in words: String) -> String? {
         guard let from = words.firstRange(of: "event on table ")?.upperBound, let to = words[from...].firstIndex(of: ";") else { return nil }
         return String(words[from..<to])

@@ -8,12 +8,11 @@ import Replication
 package struct PendingReadIndexRequests {
     package typealias Done = @LoopActor (Result<Position, ReplyError>) -> Void
 
-    /// The limit on outstanding requests.
     private static let waitingMax = 100_000
 
     private var waiting: [UInt64: (dueMs: Int, done: Done)] = [:]
     private var last: UInt64 = 0
-    /// The timer that expires requests while any are waiting.
+    /// Runs only while requests are waiting.
     package var timer: TimerID?
 
     package var isFull: Bool { waiting.count >= Self.waitingMax }
@@ -40,7 +39,7 @@ package struct PendingReadIndexRequests {
 extension ReceiverDriver {
     private static let expiryCheckMs = 100
 
-    /// Asks the master, which first confirms its leadership. `done` is called within `replication.ackTimeoutMs`, even if the link fails.
+    /// Sends a read-index request to the master. `done` is called within `replication.ackTimeoutMs`, even if the link fails.
     package func ask(_ done: @escaping PendingReadIndexRequests.Done) {
         guard link.isReceiving, !asked.isFull else { return done(.failure(unreachable)) }
         link.ask(asked.add(dueMs: EventLoop.nowMs() + context.settings.replication.ackTimeoutMs, done))

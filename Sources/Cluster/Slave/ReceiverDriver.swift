@@ -42,7 +42,7 @@ import Telemetry
         failPendingReads()
     }
 
-    /// Stops receiving the log until `resume()`.
+    /// Stops receiving the log until `resumeReceiving()`.
     func suspend() { if !isSuspended { reopenLink(suspended: true) } }
 
     package func resume() { if isSuspended { reopenLink(suspended: false) } }
@@ -99,7 +99,7 @@ import Telemetry
         }
     }
 
-    /// Handles the last position that both logs share. Anything in the journal beyond it was never acknowledged to a client.
+    /// Aligns the journal with the master's log. `common` is the last position both share; nothing after it was acknowledged to a client.
     private func resumed(after common: Position) {
         let epoch = link.epoch
         guard let leader = link.leader else { return }
@@ -140,7 +140,7 @@ import Telemetry
 
     private func matched() {
         link.matched(isSound: journalTrouble == nil)
-        // With a full disk this point is reached five times a second, so do not log it each time.
+        // With a full disk the slave reconnects five times a second, so log only while the journal is writable.
         if journalTrouble == nil {
             context.log.record("receiving from the master", ["master": "\(link.address?.description ?? "-")", "after": "\(journal.written)"])
         }
@@ -151,7 +151,7 @@ import Telemetry
 
     private func gone(_ why: String) {
         link.state = .gone(why)
-        // The database waits to learn the outcome of its last writes as master, which this master cannot provide.
+        // This former master's database is waiting to learn whether its last writes survived. The new master cannot tell, so rebuild.
         if slave.replica.isWaitingForVerdict { slave.diverged(why) }
         context.log.warning("the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.written)", "why": why])
         link.tell()
@@ -160,7 +160,7 @@ import Telemetry
 
     // MARK: The journal
 
-    /// Drops the link, because the journal was reset and the stream would not continue from its new end.
+    /// Drops the link, because the master's stream does not continue from the reset journal's end.
     func journalReplaced() {
         if link.isConnected { link.lost("the journal is being reset") }
     }
@@ -183,7 +183,7 @@ import Telemetry
 
     package func stop() {
         link.stop()
-        // The next writer must not append in the middle of an incomplete transaction.
+        // Drop any partly received transaction, so that the journal's next writer does not append in the middle of it.
         journal.add(.dropOpenGroup)
     }
 }

@@ -28,8 +28,7 @@ import SystemIO
     private var isPurging = false
     private var isStarted = false
     private var isClosed = false
-    /// Whether a diverged database was just started on a snapshot of the master. If the journal contradicts the snapshot, the journal
-    /// diverged too.
+    /// Whether a snapshot of the master has just replaced a diverged database. A journal that contradicts the database is then reset.
     var holdsCopy = false
     /// Whether the database must stay down until a snapshot has replaced it.
     package var isGivenUp = false
@@ -37,7 +36,6 @@ import SystemIO
     package var settle: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
     /// Called when the database has started applying. Calling `done` lets the node serve clients.
     package var applies: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
-    /// Called when the applied position advances.
     package var moved: (@LoopActor () -> Void)?
     /// Called after each check of the replica threads with the reason they are not applying, or nil if they are.
     package var looked: (@LoopActor (ApplyFailure?) -> Void)? {
@@ -48,7 +46,7 @@ import SystemIO
     var journalReplaced: (@LoopActor () -> Void)?
     /// Called with a reason when the database contains transactions outside the cluster's log and must be rebuilt.
     package var diverged: (@LoopActor (String) -> Void)?
-    /// The part of the journal that a quorum holds.
+    /// Limits applying to the part of the journal that a quorum holds.
     private var limit = ApplyLimit()
     package var commitment: CommitLimit { limit.commitment }
 
@@ -72,14 +70,13 @@ import SystemIO
         poll.listen()
     }
 
-    /// The history of this database's rebuilds.
+    /// Decides when this database may be rebuilt, based on its earlier rebuilds.
     var rebuildRule = RebuildPolicy()
 
     var applierState: Applier.State { applier.state }
     /// The reason the database fails to apply the journal, or nil if it is applying or not running.
     package var trouble: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
 
-    /// The reason the database does not start.
     package var databaseFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
     package var cause: String? { trouble?.description ?? databaseFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" } }
@@ -93,11 +90,10 @@ import SystemIO
         set { applier.isCopied = newValue }
     }
 
-    /// Whether the end of the node's log is known. It is unknown only while the journal is new and the database's position has not been
-    /// read.
+    /// Whether the end of the node's log is known. With a new journal, it is unknown until the database's position has been read.
     package var isLogKnown: Bool { isReconciled || !journal.isEmptyAndNew }
 
-    /// The end of the node's log.
+    /// The end of the node's log: the journal's end or the database's position, whichever is later.
     package var logEnd: Position { max(journal.written, isReconciled ? context.applied.value : .start) }
 
     // MARK: Starting
@@ -166,16 +162,16 @@ import SystemIO
     }
 
     private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        // A slave does not sync each commit, so a machine crash may have lost rows that the binlog still lists.
+        // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that its binlog has.
         let isDoubtful = context.directory.machineRestarted && positions.slave < positions.binlog && context.directory.state.unsettled == nil
         guard isDoubtful || positions.hasOwnTail else { return join(positions, done) }
-        // The tables are authoritative and the journal replays the rest. Without a binlog reset, GTID strict mode would reject the next
-        // transactions.
+        // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode would reject the
+        // replayed transactions.
         context.log.warning(
             "the database's binlog disagrees with its tables; replaying the missing transactions from the journal", ["after": "\(positions.slave)"])
         // A DDL statement that completed except for its position update counts as applied, unless the machine crashed.
         let applied = isDoubtful ? positions.slave : max(positions.slave, positions.binlog)
-        // Store the doubt before the reset deletes the binlog that shows it.
+        // A DDL statement may be applied but unrecorded. Store that fact now, because the reset deletes the binlog that shows it.
         if positions.hasOwnTail {
             do throws(SystemError) { try context.directory.keep(doubtAfter: applied) } catch { return done("\(error)") }
         }
@@ -209,7 +205,7 @@ import SystemIO
         let reaches = !parts && (journal.index.first ?? journal.written) <= applied && applied <= journal.written
         if reaches || (journal.index.segments.isEmpty && journal.written == applied) { return startApplying(repaired, done) }
         context.log.notice("the journal is being reset to the database's position", ["journal": "\(journal.written)", "database": "\(applied)"])
-        // Transactions that are not in the journal must be durable in the database.
+        // Flush the database first, because after the reset the journal cannot replay what a crash would lose.
         context.database.binlog.flush { [weak self] result in
             if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
             // Drop the link only now: a link opened during the flush would resume after the journal's old end.
@@ -273,10 +269,8 @@ import SystemIO
 
     // MARK: Apply limit
 
-    /// The position up to which the journal may be applied.
     var mayApply: Position { limit.position(written: journal.written, durable: journal.received) }
 
-    /// Records a new commit position.
     package func committed(_ new: CommitLimit) { if limit.committed(new, applied: context.applied.value) { limitMoved() } }
 
     /// Called when the link to the master has ended and everything it sent is written.
@@ -293,7 +287,7 @@ import SystemIO
         startDatabaseIfSettled()
     }
 
-    /// Limits applying to what is durable here, because a database that is ahead of its journal leaves a gap in the journal.
+    /// Limits the database to transactions that are durable in the journal. If it ran ahead, a crash could leave a gap in the journal.
     private func limitRelay() {
         switch commitment {
         case .all: relay.limit = .max
@@ -301,7 +295,6 @@ import SystemIO
         }
     }
 
-    /// Called when more of the journal is durable.
     package func becameDurable() {
         limitRelay()
         poll.goalMoved()

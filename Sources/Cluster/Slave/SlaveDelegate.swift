@@ -12,7 +12,7 @@ package import Snapshots
     var snapshots: SnapshotServer { get }
     /// The master's last known address.
     var masterAddress: NodeAddress? { get }
-    /// The master's address for messages: `host:port`, or `-`.
+    /// The master's address as shown in messages: `host:port`, or `-` if it is unknown.
     var masterDescription: String { get }
     /// This node's own problems, for the master's `health`; nil if it has none.
     var localProblem: String? { get }
@@ -55,7 +55,7 @@ extension FollowingRole {
     /// The cluster's problem according to the master, or nil if the cluster is healthy.
     package var clusterProblem: String? {
         guard link.hearsMaster, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
-        // A master of protocol version 1 reports nothing but the members' states.
+        // A master of protocol version 1 sends no problem text, so fall back on the member states in its heartbeat.
         return link.masterProfile?.problem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.problem).first
     }
 }
@@ -65,9 +65,9 @@ extension [NodeStatus] {
     package func heard(msAgo: Int, isMasterHeard: Bool, own: NodeStatus) -> [NodeStatus] {
         var all = filter { $0.id != own.id }
         for index in all.indices {
-            // The master's values were relative to the time of its heartbeat.
+            // The master measured `lastSeenMs` when it sent the heartbeat, so add the time that has passed since.
             all[index].lastSeenMs = all[index].lastSeenMs.map { $0 + msAgo }
-            // Only a master knows the state of the other nodes.
+            // Without a heartbeat from the master, the reported states are out of date.
             if !isMasterHeard { all[index].state = all[index].role == .master ? .away : .unknown }
         }
         return (all + [own]).sorted { $0.id < $1.id }

@@ -66,7 +66,7 @@ package import Snapshots
             "this slave's database does not start; the node votes and keeps the log without it", ["why": why, "do": Self.startOrRebuild])
     }
 
-    /// The reason the database does not start, with advice. Nil if it is running or restarting.
+    /// The reason the database does not start, with advice for the operator. Nil if the database is running or restarting.
     var databaseFailureMessage: String? {
         slave.replica.databaseFailure.map {
             "database does not start: \($0.replacing("\n", with: " "))\n\(Self.startOrRebuild)".replacing("\n", with: "; ")

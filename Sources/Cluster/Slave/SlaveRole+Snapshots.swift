@@ -8,9 +8,9 @@ import Snapshots
 
 /// The conditions under which a slave receives or donates a snapshot.
 extension SlaveRole: SnapshotJoiner {
-    /// Decides whether a snapshot is needed, after the master reported its position or that it cannot send the next transaction.
+    /// Decides whether a snapshot is needed. Call when the master reports its position, or reports that it cannot send the next transaction.
     func considerSnapshot() {
-        // No heartbeats arrive over a link whose logs do not match.
+        // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges from its own.
         if snapshot.isForced, link.isJoined { return snapshot.beginForced() }
         guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.isHeard else { return }
         let gone: String? = if case .gone(let why) = link.state { why } else { nil }

@@ -14,13 +14,12 @@ package import ReplicationLog
 package import Snapshots
 import Telemetry
 
-/// The role of a node that follows or looks for a master: receives the master's events into the journal, from which the database applies
-/// them.
+/// The role of a node that follows or looks for a master. It writes the master's events to the journal, from which the database applies them.
 @LoopActor package final class SlaveRole: FollowingRole {
     private static let tickMs = 500
     /// A database with a backlog counts as stalled after this long without progress.
     private static let stalledMs = 3000
-    /// A text field in a frame holds at most 1 KiB.
+    /// The limit on the apply failure text in a progress report. A text field in a frame holds at most 1 KiB.
     private static let causeBytesMax = 887
 
     package let context: NodeContext
@@ -36,7 +35,7 @@ import Telemetry
     private var whenCaughtUp: (@LoopActor () -> Void)?
     private var freshness = StalenessTracker()
     private var backlog = Backlog()
-    /// The applied position at the last tick, and since when the database has been stuck there with a backlog.
+    /// The applied position at the last tick, and the last time that the database advanced or had nothing to apply.
     private var standstill = (position: Position.start, sinceMs: EventLoop.nowMs())
     package let writeRefusal: ReplyError? = nil
     package var link: LeaderLink { master.link }
@@ -76,14 +75,14 @@ import Telemetry
         tickLater()
     }
 
-    /// Connects to the master, and starts the database as soon as that is allowed.
+    /// Connects to the master, and starts the database unless the outcome of its last writes as master is still unknown.
     package func begin() {
-        // The binlog keeps what the other nodes would need if this slave became master.
+        // Retain the binlog that the other nodes would need if this slave became master.
         context.replicationLog.beginRetention { [weak self, context] in
             self?.link.lastHeartbeat?.nodes.filter { $0.id != context.id && $0.role != .witness }.map(\.received).min() ?? .start
         }
         replica.startDatabaseIfSettled()
-        // An empty journal has no known end until the database reports its position.
+        // With an empty journal, the resume position comes from the database, so the link starts only when the database is up.
         if replica.isLogKnown || replica.isGivenUp { link.begin() }
     }
 
@@ -111,7 +110,7 @@ import Telemetry
             diverged("its database can't roll back the writes that only it has: \(why.prefix(300))")
             return true
         }
-        // A known voter keeps voting and receiving the log even without a database.
+        // A voter with a private database keeps voting and receiving the log even if that database does not start.
         guard context.membership.configuration.voters.contains(context.id), context.settings.database.mode == .private else { return false }
         rebuilding.databaseFailed(why)
         return true
@@ -202,14 +201,14 @@ import Telemetry
     package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { master.ask(done) }
     package var stalenessMs: Int? { freshness.stalenessMs(nowMs: EventLoop.nowMs()) }
 
-    /// Returns this slave's lag, or nil if it has not caught up since it started. The lag `told` by the master can be too low, because a
-    /// master has no commit times from before its promotion.
+    /// Returns this slave's lag, or nil if it has not caught up since it started. `told` is the lag according to the master, which can be
+    /// too low because a master has no commit times from before its promotion.
     package func lagMs(told: Int?) -> Int? {
         guard context.applied.value < link.lastHeartbeat?.position ?? .start else { return told ?? 0 }
         return stalenessMs.map { max(told ?? 0, $0 - Self.tickMs) }
     }
 
-    /// The reason this node cannot be elected although it follows the master.
+    /// A message if this node cannot be elected because it lost part of its log; otherwise nil.
     package var logLossMessage: String? { shortLog.health }
 
     /// Estimates the unapplied bytes up to the master's last reported position. Returns nil if unknown.

@@ -16,7 +16,7 @@ import SystemIO
 
     private let context: NodeContext
     private unowned let host: any SlaveDelegate
-    /// The value is irrelevant, because statements are refused before the role is consulted.
+    /// An arbitrary value: a witness refuses every statement before its role is checked.
     package let role = Role.slave
     package private(set) lazy var link = LeaderLink(host, for: self)
     private var timer: TimerID?
@@ -68,10 +68,10 @@ import SystemIO
 
     // MARK: Voting
 
-    /// The only nodes that this witness votes for. It knows nothing else about any node's log.
+    /// The stored in-sync set. A witness votes only for these nodes, because it knows nothing else about any node's log.
     package var trusted: [NodeID] { context.directory.state.inSync?.members ?? [] }
 
-    /// Stores the leader's record if it is newer. Returns the record now on disk, or nil if storing failed.
+    /// Stores the leader's in-sync record if it is newer than the stored one. Returns the record now on disk, or nil if storing failed.
     package func keep(_ record: InSyncRecord) -> InSyncRecord? {
         guard record.isNewer(than: context.directory.state.inSync) else { return context.directory.state.inSync }
         do throws(SystemError) { try context.directory.keep(record) } catch {

@@ -16,9 +16,8 @@ import TableChecksums
 
     private let context: NodeContext
     private var running: SnapshotLoad?
-    /// A generation counter, used to ignore callbacks from earlier loads.
+    /// Incremented to invalidate the callbacks of earlier loads.
     private var loads = 0
-    /// Whether the origin of the contents has been determined.
     private var isSettled = false
     private var retry: TimerID?
     private var retryMs = 0
@@ -29,7 +28,7 @@ import TableChecksums
 
     // MARK: Origin of the contents
 
-    /// Determines the origin of the server's contents. Call after connecting, if no load is pending.
+    /// Determines whether the external server's databases came from this cluster. Call after connecting, if no load is pending.
     func determineOrigin(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
             let files = try files()
@@ -50,7 +49,7 @@ import TableChecksums
         }
     }
 
-    /// Marks the contents as foreign if the server has executed nothing from the cluster's log.
+    /// Records that the server's databases did not come from the cluster if the server has neither replicated nor logged a transaction.
     private func checkPosition(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
         context.database.readPositions { result in
             do {
@@ -63,7 +62,7 @@ import TableChecksums
         }
     }
 
-    /// Marks the contents as the cluster's once replication continues from the database's position, unless they are known to be foreign.
+    /// Records that the server's databases came from the cluster, unless another origin is stored. Call once replication is running.
     package func isFollowing() {
         guard !isSettled, context.applied.value > .start else { return }
         isSettled = true
@@ -128,7 +127,6 @@ import TableChecksums
         load.start()
     }
 
-    /// Cancels a load in progress.
     package func databaseIsDown() {
         loads += 1
         context.loop.cancel(retry)

@@ -54,11 +54,11 @@ import SystemIO
     private var donors: ArraySlice<NodeStatus> = []
     /// The position of the last snapshot from a slave. If that snapshot did not help, the next is requested from the master.
     private var givenBySlave: Position?
-    /// The reason the database must be replaced.
+    /// The reason the database must be replaced, or nil if no snapshot is forced.
     private var forced: String?
     /// Whether the snapshot replaces a database that diverged from the cluster's log.
     private var replacesDiverged = false
-    /// Set if the snapshot is taken to get past a transaction, or at an operator's request.
+    /// The current rebuild, if the snapshot is taken to get past a transaction that cannot be applied, or at an operator's request.
     private var rebuild: Rebuild?
     /// Called when a rebuild has ended. `isInUse` is true if the database now runs on the snapshot.
     package var rebuilt: (@LoopActor (_ rebuild: Rebuild, _ isInUse: Bool) -> Void)?
@@ -67,7 +67,7 @@ import SystemIO
     private var retry: TimerID?
     private var notBeforeMs = 0
     private var isStopped = false
-    /// The old files are restored only once, because a further failure is not caused by the snapshot.
+    /// Limits restoring the old files to one attempt. If the database still does not start, the snapshot is not the cause.
     private var hasRestoredOldFiles = false
     /// The reason the last snapshot failed or none can be taken.
     package private(set) var trouble: String?
@@ -81,10 +81,9 @@ import SystemIO
 
     // MARK: Status
 
-    /// Whether a snapshot is in progress.
     package var isUnderWay: Bool { if case .idle = state { false } else { true } }
 
-    /// Whether the node's log is intact and continues, regardless of what happens to its database.
+    /// Whether the node's log stays valid and can keep growing in the current state, even if its database is about to be replaced.
     package var hasConsistentLog: Bool {
         switch state {
         case .idle: true
@@ -151,7 +150,7 @@ import SystemIO
     /// Clears the retry delay at an operator's request.
     package func insist() { notBeforeMs = 0 }
 
-    /// Decides whether to take a snapshot, after the master reported its position or that it cannot send the next transaction.
+    /// Decides whether to take a snapshot. Call when the master reports its position, or reports that it cannot send the next transaction.
     package func consider(_ facts: SnapshotPolicy.Facts) {
         guard case .idle = state, !isStopped else { return }
         switch SnapshotPolicy(replaysMax: context.settings.replication.snapshotAfterTransactions).need(facts) {
@@ -187,7 +186,7 @@ import SystemIO
     private func take() {
         // The cluster may have changed since the last attempt.
         let nodes = slave.knownNodes
-        // If this node's acknowledged position is unknown, only the master is sure to have reached it.
+        // The donor must have reached this node's acknowledged position. If that position is unknown, only the master is a safe donor.
         let (promise, isUnknown) = rebuild != nil || isForced ? (.start, false) : slave.promise.floor
         donors = SnapshotDonors.inOrder(nodes, own: context.id, floor: max(floor, promise), sparesMaster: sparesMaster && !isUnknown)[...]
         trouble = nil
@@ -196,7 +195,7 @@ import SystemIO
 
     /// The lowest acceptable snapshot position. Local data may have been acknowledged, and an older snapshot would lose it.
     ///
-    /// The end of a diverged log is meaningless. Only the master is then sure to have everything that this node ever acknowledged.
+    /// A forced snapshot accepts any position, because a diverged log's end is meaningless. It must therefore come from the master.
     private var floor: Position { rebuild?.floor ?? (isForced ? .start : max(slave.written, context.applied.value)) }
     private var sparesMaster: Bool { rebuild != nil || givenBySlave != floor && !isForced }
 
@@ -278,7 +277,7 @@ import SystemIO
         do {
             guard let position = try SnapshotFiles(directory: context.directory.path).pending(), let gtid = position.gtid else { return done(nil) }
             state = .replacing(position)
-            // If the position were set behind the tables' contents, the following transactions would be applied twice.
+            // Reject a snapshot whose tables are ahead of its reported position, or the transactions in between would be applied twice.
             context.database.readPositions { [weak self] result in
                 guard let self else { return }
                 let found: Position
@@ -358,7 +357,7 @@ import SystemIO
 
     package func databaseIsDown() { external.databaseIsDown() }
 
-    /// Called when replication continues from the database's position.
+    /// Called when replication has continued from the database's own position, which shows that its data belongs to the cluster.
     package func isFollowing() { if isExternal { external.isFollowing() } }
 
     /// Handles a server that fails to start. If it was starting on a snapshot, restores the previous files and returns true.

@@ -11,12 +11,12 @@ import Telemetry
     private static let againMs = 120_000
 
     let context: NodeContext
-    /// Nil if the snapshot began before this process started.
+    /// When and why the current snapshot began. Nil if it began before this process started.
     var beginning: (atMs: Int, why: String)?
     /// The node that provided the completed snapshot.
     var donor: NodeID?
     var hasFailed = false
-    /// The reason the last snapshot was abandoned. It can recur every minute, so it is recorded once to avoid flooding the audit log.
+    /// The reason the last snapshot was abandoned. The same reason can recur every minute, so it is written to the audit log only once.
     var refusal: String?
     var gaveUpMs = 0
 

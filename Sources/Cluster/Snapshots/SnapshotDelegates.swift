@@ -11,7 +11,7 @@ package import ReplicationLog
     var copied: (any CopiedReplica)? { get }
 }
 
-/// A slave's replication, while its database is copied.
+/// The replication state of a slave that donates a snapshot.
 @LoopActor package protocol CopiedReplica: AnyObject {
     /// Whether a copy is in progress, during which the appliers may be stopped.
     var isCopied: Bool { get set }
@@ -21,7 +21,7 @@ package import ReplicationLog
 
 /// The services and callbacks that a snapshot transfer needs from the receiving slave.
 @LoopActor package protocol SnapshotJoiner: AnyObject {
-    /// Whether the end of the slave's log is known, so that its acknowledgements count.
+    /// Whether the end of the slave's log is known. Until it is, the slave cannot acknowledge transactions.
     var isLogKnown: Bool { get }
     /// The end of the slave's log.
     var written: Position { get }

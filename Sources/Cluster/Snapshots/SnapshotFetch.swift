@@ -35,7 +35,7 @@ import Replication
     private let context: NodeContext
     private let donor: NodeStatus
     private let address: NodeAddress
-    /// Logical if either of the two databases is external, because its files are not the node's.
+    /// The kind of snapshot to request. It is logical if either database is external, because a node cannot copy an external server's files.
     private var kind: SnapshotKind
     /// The lowest usable snapshot position, given what this node already holds.
     private let floor: Position
@@ -48,7 +48,6 @@ import Replication
     private var pausedMs = 0
     private var lastTakenMs = EventLoop.nowMs()
     package private(set) var phase = Phase.connecting
-    /// The bytes received so far.
     package private(set) var bytes: UInt64 = 0
 
     /// Starts immediately. `over` is called once, unless `stop()` is called first.
@@ -89,7 +88,7 @@ import Replication
         switch event {
         case .ready: channel?.requestSnapshot(kind)
         case .snapshot(let step): took(step)
-        // A logical snapshot has no accounts, so it is the last resort. The master is the last donor.
+        // The master is the last donor tried, so fall back to a logical snapshot. That is the last resort because it omits user accounts.
         case .ended(let refusal) where refusal.reason == .noSnapshot && kind == .physical && donor.role == .master:
             kind = .logical
             dial()
@@ -161,7 +160,7 @@ import Replication
         let now = EventLoop.nowMs()
         let limit = context.settings.replication.peerTimeoutMs
         if let channel, channel.isPaused {
-            // While paused, this end can neither detect the donor's silence nor learn that the donor aborted.
+            // Nothing is read while paused, so neither the donor's silence nor its abort can be detected. Check the restore's progress instead.
             pausedMs = now
             // Wait twice the timeout, so that a live donor aborts first and reports the reason.
             guard now - lastTakenMs <= 2 * limit else { return fail("the restore made no progress for \(now - lastTakenMs) ms") }

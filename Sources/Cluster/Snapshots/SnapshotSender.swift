@@ -25,7 +25,7 @@ extension StreamHash: StreamDigest {}
     private unowned let server: SnapshotServer
     private let channel: Channel
     package let kind: SnapshotKind
-    /// The name of the receiving node.
+    /// The name of the node that receives the snapshot.
     package let joiner: String
     private let over: @LoopActor (End) -> Void
     private var source: SnapshotSource?
@@ -39,7 +39,7 @@ extension StreamHash: StreamDigest {}
     private var isOver = false
     private var bytes: UInt64 = 0
     private var expectedBytes: UInt64?
-    /// The bytes that the joiner had consumed at its last progress, and the time of that progress.
+    /// The bytes that the receiving node had consumed at `lastProgressMs`.
     private var taken: UInt64 = 0
     private var takenMs = 0
     private var beganMs = 0
@@ -57,7 +57,6 @@ extension StreamHash: StreamDigest {}
         self.over = over
     }
 
-    /// A phrase describing the progress.
     var progress: String { "\(bytes) bytes to \(joiner)" + (expectedBytes.map { ", of about \(max($0, bytes)) bytes" } ?? "") }
 
     func isQueued(behind count: Int) { if !channel.isFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) } }
@@ -81,8 +80,8 @@ extension StreamHash: StreamDigest {}
         }
     }
 
-    /// Guards against DDL during a logical copy: a statement after the snapshot's position that is already in the copy could not be applied
-    /// again. A slave stops its SQL thread, and a master compares its schema fingerprint afterwards.
+    /// Keeps DDL from invalidating a logical copy. A DDL statement that ran during the copy could be in it already, and would fail when
+    /// replayed. A slave therefore stops its SQL thread, and a master compares its schema fingerprint afterwards.
     private func holdDefinitions(_ done: @escaping @LoopActor () -> Void) {
         if replica != nil {
             return context.database.replica.stopApplying { [weak self] result in
@@ -155,8 +154,8 @@ extension StreamHash: StreamDigest {}
     /// Called when the channel has room again.
     package func drained() { ask() }
 
-    /// Aborts the transfer if the joiner has stalled. Call periodically. The last phase of a copy blocks the database's commits while it
-    /// waits for the joiner.
+    /// Aborts the transfer if the receiving node has stalled, because the last phase of a copy blocks this database's commits until that
+    /// node has read the data. Call periodically.
     package func tick() {
         guard source != nil else { return }
         if let replica, replica.journalBytes > context.settings.replication.journalBytesMax {

@@ -53,13 +53,11 @@ package import Replication
         reportQueuePositions()
     }
 
-    /// The progress of the current transfer.
     package var progress: String? { queue.current.flatMap { senders[$0]?.progress } }
     package var statusFields: [StatusField] {
         [StatusField("snapshot.serving", progress ?? "none"), StatusField("snapshot.waiting", queue.waiting.count)]
     }
 
-    /// Aborts all transfers with the given reason.
     package func close(_ why: String) {
         let all = Array(senders.values)
         // Clear the queue first, so that failing one sender does not start the next.
