@@ -42,7 +42,6 @@ package struct ApplyFailure: Equatable, Sendable {
     package let explanation: String
     /// The last transaction that the database applied. The next one is the one that fails.
     package let after: Position
-    /// Whether the failure is permanent.
     package var isLasting: Bool
 
     package init(error: Int, explanation: String, after: Position, isLasting: Bool) {
@@ -61,16 +60,15 @@ package struct ApplyFailure: Equatable, Sendable {
 
 /// Detects apply failures from successive samples of the status of a slave's replica threads.
 package struct ApplyMonitor: Sendable {
-    /// An error of the `lasting` kind counts as permanent after this many consecutive samples. Each sample is followed by a retry.
+    /// An error of the `permanent` kind is confirmed after this many consecutive samples. Each sample is followed by a retry.
     package static let samplesMin = 2
     /// A transient error counts as permanent after it has persisted for this long.
     package static let transientMsMax = 300_000
 
     /// One sample of the replica threads' status.
     package struct ReplicaThreadStatus: Sendable {
-        /// Whether the SQL thread is running.
         package var applies: Bool
-        /// Whether the I/O thread, which reads from the node, is running.
+        /// The I/O thread reads the journal from this node.
         package var receives: Bool
         /// The SQL thread's error number, or 0 if there is none.
         package var error: Int
@@ -94,10 +92,10 @@ package struct ApplyMonitor: Sendable {
 
     package init() {}
 
-    /// Records a sample. Returns nil if the database appears to be applying.
+    /// Returns nil if the database appears to be applying.
     package mutating func saw(_ look: ReplicaThreadStatus, nowMs: Int) -> ApplyFailure? {
         if trouble?.after != look.applied { trouble = nil }
-        // A retry in progress proves nothing yet: a long transaction may still fail in the same way.
+        // Running threads do not clear an earlier failure: a long transaction that is being retried may still fail in the same way.
         guard !look.applies || !look.receives else { return nil }
         let explanation = look.explanation.isEmpty ? "its replica threads are not running" : look.explanation
         if trouble?.error != look.error { (sampleCount, sinceMs) = (0, nowMs) }

@@ -1,7 +1,7 @@
 package import ClusterModel
 
 /// Estimates how many bytes of the log a slave has not applied. Transactions that arrived between two samples of the journal are assumed to
-/// be of equal size, and those not received yet are assumed to resemble the latest ones.
+/// be of equal size. Transactions that have not arrived yet are assumed to be as large as the latest ones.
 package struct Backlog: Sendable {
     private static let spansMax = 1024
 

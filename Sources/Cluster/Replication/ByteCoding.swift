@@ -22,7 +22,6 @@ struct ByteWriter {
         for row in rows { fields(row) }
     }
 
-    /// Writes a list of optional strings.
     mutating func fields(_ values: [String?]) {
         number(UInt32(values.count))
         for value in values {

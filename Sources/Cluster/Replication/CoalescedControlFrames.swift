@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// Control frames for a slave that a later frame of the same kind supersedes. While the link is blocked, only the newest of each is kept.
+/// The control frames waiting for a blocked link to a slave. Only the newest frame of each kind is kept, because it supersedes the others.
 package struct CoalescedControlFrames: Sendable {
     package var members: String?
     package var committed: CommitLimit?

@@ -8,7 +8,6 @@ package struct EventRate: Sendable {
 
     package init() {}
 
-    /// Records `number` more occurrences.
     package mutating func count(_ number: Int = 1, nowMs: Int) {
         let elapsed = nowMs - spanBeganMs
         if elapsed >= Self.spanMs {

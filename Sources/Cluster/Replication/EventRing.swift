@@ -9,17 +9,15 @@ package struct EventRing: Sendable {
         package let frame: [UInt8]
         /// The last complete transaction up to the end of the batch.
         package let last: Position
-        /// Whether the batch ends inside a transaction.
         package let isOpen: Bool
     }
 
     private let bytesMax: Int
-    /// The batches before index `dead` have been dropped.
+    /// The first `droppedSlotCount` elements are placeholders for dropped batches.
     private var batches: [Batch] = []
     private var dead = 0
     private var base: Position
     private var baseIsOpen = false
-    /// The number of the oldest batch.
     package private(set) var first = 0
     package private(set) var bytes = 0
 
@@ -29,7 +27,6 @@ package struct EventRing: Sendable {
         self.bytesMax = bytesMax
     }
 
-    /// The number of the next batch to be appended.
     package var end: Int { first + batches.count - dead }
     package var isOverfull: Bool { bytes > bytesMax }
 
@@ -55,7 +52,7 @@ package struct EventRing: Sendable {
         dead = 0
     }
 
-    /// Returns the next batch for a reader that has everything up to `position`, or nil if no batch starts there.
+    /// Returns the number of the next batch for a reader that has everything up to `position`, or nil if no batch starts there.
     package func follower(of position: Position) -> Int? {
         if position == base, !baseIsOpen { return first }
         var (low, high) = (dead, batches.count)

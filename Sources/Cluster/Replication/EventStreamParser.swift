@@ -23,8 +23,8 @@ struct EventStreamParser: Sendable {
         groups.reset()
     }
 
-    /// Consumes the next bytes. Unless `isMore` is set, they start a new event, and any incomplete earlier event is dropped. If this
-    /// throws, the caller must still perform the actions added so far.
+    /// Unless `isMore` is set, the bytes start a new event, and any incomplete earlier event is dropped. If this throws, the caller must
+    /// still perform the actions added so far.
     mutating func take(_ bytes: [UInt8], isMore: Bool, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) {
         if !isMore, partialEvent != nil || !eventPrefix.isEmpty {
             (eventPrefix, partialEvent) = ([], nil)
@@ -81,7 +81,7 @@ struct EventStreamParser: Sendable {
         case .success(.groupBegan), .success(.formatDescription), .success(.ignored):
             throw LinkRefusal(.badStream, BinlogError.tooLarge(bytes: header.eventBytes).description)
         case .failure(.groupInterrupted):
-            // The master's database crashed while writing this transaction. The current event is parsed again, outside any group.
+            // The master's database crashed while writing this transaction. Drop it; the next step parses the current event again.
             flush(events, &scan, &actions)
             actions.append(.dropOpenGroup)
         case .failure(let error):
@@ -139,7 +139,7 @@ struct EventStreamParser: Sendable {
         guard gtid.sequence > last.sequence else {
             throw LinkRefusal(.badStream, "transaction \(gtid) came after \(last): the master's binlog goes backwards")
         }
-        // A transaction lost in transit is resent over the next link. If the binlog lacks it, the master reports that then.
+        // On a gap, close the link. The master resends the missing transaction over the next link, or reports that its binlog lacks it.
         guard last.isFollowed(by: gtid) else { throw LinkRefusal(.badStream, BinlogError.gap(gtid, after: last).description) }
     }
 

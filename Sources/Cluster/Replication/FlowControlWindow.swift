@@ -1,7 +1,7 @@
 /// The flow-control window: limits the log bytes in flight to what a slave consumes in a fraction of an election timeout.
 ///
-/// A heartbeat queues behind all data sent before it, in buffers on this node, in the network or on the slave. So data in flight is bounded
-/// by its transit time on any link, and data that the slave has no room for stays on this node.
+/// A heartbeat queues behind all data sent before it, in buffers on this node, in the network or on the slave. The window keeps that delay
+/// short on any link. Data that the slave has no room for stays on this node.
 package struct FlowControlWindow: Sendable {
     /// The window size on the slowest link.
     package static let bytesMin = 32 << 10
@@ -16,9 +16,9 @@ package struct FlowControlWindow: Sendable {
     private var sent: UInt64 = 0
     private var taken: UInt64 = 0
     private var lastTakenMs = 0
-    /// The current measurement, which yields the transit time once the slave has consumed everything up to `end`.
+    /// The measurement in progress. It yields the transit time once the slave has consumed everything up to `end`.
     private var round: (end: UInt64, beganMs: Int)?
-    /// The peak number of bytes in flight during this round.
+    /// The peak during the current transit measurement.
     private var peakBytes = 0
 
     /// `goalMs` is the target transit time.
@@ -29,7 +29,6 @@ package struct FlowControlWindow: Sendable {
 
     private var inFlight: Int { Int(sent - taken) }
 
-    /// The largest piece that may be sent at once.
     package var pieceBytes: Int { limit / 2 }
 
     /// Whether this many more bytes may be sent now.
@@ -50,7 +49,7 @@ package struct FlowControlWindow: Sendable {
         (taken, lastTakenMs) = (total, nowMs)
         guard let round, round.end <= taken else { return true }
         let fitting = limit * goalMs / max(1, nowMs - round.beganMs)
-        // A mostly unused window is no evidence that the link can carry more.
+        // Cap growth by the peak in flight: a mostly unused window is no evidence that the link can carry more.
         limit = min(max(fitting, limit / 2), limit * 2, peakBytes * 4, bytesMax)
         limit = max(limit, Self.bytesMin)
         (self.round, peakBytes) = (nil, inFlight)

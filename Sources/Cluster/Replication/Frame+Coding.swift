@@ -18,7 +18,6 @@ extension Frame {
         case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted, snapshotQueued, snapshotData,
             snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents, profile
 
-        /// Whether frames of this kind carry the log.
         var isLog: Bool { self == .events || self == .moreEvents || isCompressedLog }
         var isCompressedLog: Bool { self == .packedEvents || self == .packedMoreEvents }
     }
@@ -321,7 +320,7 @@ package struct FrameReader: Sendable {
         start += 4 + count
         if Frame.Kind(rawValue: kind)?.isLog ?? false { logBytes += UInt64(4 + count) }
         if let frame { return frame }
-        // The acks of builds before 0543cd3 lack the last field.
+        // Recognize an ack from a build before commit 0543cd3, which lacks the last field, in order to report the version mismatch.
         let padded = Array(buffer[fields]) + [UInt8](repeating: 0, count: MemoryLayout<UInt64>.size)
         if case .ack? = padded.withUnsafeBytes({ Frame.decode(kind: kind, $0) }) { throw .earlyRelease }
         throw LinkRefusal(.badFrame, "a frame of kind \(kind) could not be read")

@@ -20,8 +20,7 @@ package enum Frame: Equatable, Sendable {
     case members(String)
     /// Either direction, from protocol version 2 on. The master sends its profile after the hello, and the slave responds with its own.
     case profile(NodeProfile)
-    /// Master to slave: binlog events as the database logged them. Starts at an event boundary; the last event may continue in later
-    /// frames.
+    /// Master to slave: binlog events as the database logged them. Starts at an event boundary; the last event may continue in later frames.
     case events([UInt8])
     /// Master to slave: the bytes that follow the previous frame, which may have ended inside an event.
     case moreEvents([UInt8])
@@ -160,11 +159,10 @@ package enum Frame: Equatable, Sendable {
         package var received: Position
         /// The last transaction that the slave's database has executed.
         package var applied: Position
-        /// The slave's state as one word. If the slave cannot apply, a space and the reason follow.
+        /// On the wire, the state's name is followed by a space and `cause`, if there is one.
         package var state: MemberState
         /// The reason for the state, such as the error of a database that cannot apply the log.
         package var cause: String?
-        /// The number of the last heartbeat received.
         package var heartbeat: UInt64
         /// Identifies the member list that the slave has stored.
         package var members: String
@@ -214,7 +212,7 @@ package struct LinkRefusal: Error, Equatable, Sendable {
         case notYet = 13
         /// Another change of master has happened since this node became master.
         case laterEpoch = 14
-        /// The servers' layouts differ. It is sent from protocol version 2 on.
+        /// Server settings that must be equal on all nodes differ. Sent from protocol version 2 on.
         case incompatible = 15
     }
 

@@ -6,7 +6,7 @@ package struct JournalSegment: Equatable, Sendable {
     package let number: UInt32
     /// The position just before the segment's first transaction.
     package let after: Position
-    /// The last complete transaction in the segment, or `after` if there is none.
+    /// The last complete transaction in the segment, or `startsAfter` if there is none.
     package var last: Position
     /// The size up to the end of the last complete transaction.
     package var bytes: Int
@@ -53,13 +53,12 @@ package struct JournalIndex: Equatable, Sendable {
 
     package func segment(number: UInt32) -> JournalSegment? { segments.first { $0.number == number } }
 
-    /// A new segment was created.
     package mutating func began(_ segment: JournalSegment) {
         precondition(segments.last.map { $0.number + 1 == segment.number && $0.last == segment.after } ?? true, "segments are contiguous")
         segments.append(segment)
     }
 
-    /// The newest segment now contains complete transactions up to `last`.
+    /// Records that the newest segment contains complete transactions up to `last`, in its first `bytes` bytes.
     package mutating func grew(to last: Position, bytes: Int) {
         segments[segments.count - 1].last = last
         segments[segments.count - 1].bytes = bytes

@@ -9,14 +9,13 @@ package struct LagTracker: Sendable {
 
     package init() {}
 
-    /// The master reached `position` at `nowMs`.
     package mutating func passed(_ position: Position, nowMs: Int) {
         if let last = samples.last {
             guard last.position < position, nowMs - last.atMs >= Self.everyMs else { return }
         }
         samples.append((position, nowMs))
         guard samples.count > Self.samplesMax else { return }
-        // Thin out older samples: any lag stays accurate to within a sixteenth, and a year needs about 600 samples.
+        // Thin out older samples. The measured lag stays accurate to within 1/16, and a year of lag needs only about 600 samples.
         samples = samples.reduce(into: []) { kept, next in
             if kept.last.map({ next.atMs - $0.atMs >= (nowMs - next.atMs) / 32 }) ?? true { kept.append(next) }
         }

@@ -7,7 +7,6 @@ package struct LinkIdentity: Sendable {
     package let uuid: String
     /// Computes HMAC-SHA256 keyed with the secret. Nil if no secret is set.
     package let prove: (@Sendable ([UInt8]) -> [UInt8])?
-    /// Compares two proofs in constant time.
     package let equal: @Sendable ([UInt8], [UInt8]) -> Bool
     /// Provides domain separation: a proof made for one kind of connection is invalid on another.
     private var purpose = "link"
@@ -34,10 +33,10 @@ package struct LinkIdentity: Sendable {
             cluster: cluster, master: own, epoch: epoch, secured: prove != nil, nonce: Frame.Challenge.nonce(random, uuid: uuid))
     }
 
-    /// Whether the challenge comes from a build before 0543cd3, which did not yet state the uuid of its data directory.
+    /// Whether the challenge comes from a build before commit 0543cd3. Those builds do not send the UUID of their data directory.
     func isOfEarlyRelease(_ challenge: Frame.Challenge) -> Bool { challenge.uuid == nil && !uuid.isEmpty }
 
-    /// The slave's proof covers all of its claims and both nonces, so that nothing can be altered or replayed.
+    /// The slave's proof of the secret covers its identity and both nonces, so that the handshake cannot be altered or replayed.
     func slaveProof(_ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [UInt8] {
         prove?(transcript("slave", challenge, hello, id: hello.id)) ?? []
     }

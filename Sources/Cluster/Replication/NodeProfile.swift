@@ -1,13 +1,13 @@
 /// The version of the protocol between nodes.
 ///
-/// A node states the range that it speaks in its hello, and a link uses the newest version that both ends have. A format that all
-/// members must read may be used only when the cluster's version, the lowest of all members, has reached it.
+/// A node states the range that it speaks in its hello, and a link uses the newest version that both ends have. A format that all members
+/// must read may be used only once every member speaks the version that introduced it.
 package struct ProtocolVersion: Comparable, Hashable, Sendable {
     package let number: UInt8
 
     package init(_ number: UInt8) { self.number = number }
 
-    /// Release 0.1.0 at commit 0543cd3. It states no version.
+    /// The protocol of release 0.1.0 (commit 0543cd3), whose hello contains no version.
     package static let initial: ProtocolVersion = ProtocolVersion(1)
     /// Release 0.2.0 adds the `profile` frame.
     package static let profiles: ProtocolVersion = ProtocolVersion(2)
@@ -22,10 +22,9 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
 extension Frame.Hello {
     private static let randomBytes = 32
 
-    /// The random bytes, followed by this release's versions. Version 1 treats all of it as the nonce, so the proof covers the versions.
+    /// Appends the supported versions to the random bytes. Protocol version 1 treats all of it as the nonce, so its proof covers the versions too.
     package static func nonce(_ random: [UInt8]) -> [UInt8] { random + [ProtocolVersion.newest.number, ProtocolVersion.oldest.number] }
 
-    /// The protocol versions that the sender speaks.
     package var versions: (oldest: ProtocolVersion, newest: ProtocolVersion) {
         guard nonce.count >= Self.randomBytes + 2 else { return (.initial, .initial) }
         return (ProtocolVersion(nonce[Self.randomBytes + 1]), ProtocolVersion(nonce[Self.randomBytes]))
@@ -34,7 +33,7 @@ extension Frame.Hello {
 
 /// A node's description of itself. Both ends of a link send theirs before the slave is admitted, and again whenever it changes.
 ///
-/// It travels as rows of name and value. A reader ignores names that it does not know, so a later release can add some.
+/// The wire format is rows of name and value. A reader ignores names that it does not know, so a later release can add some.
 package struct NodeProfile: Equatable, Sendable {
     private static let layoutPrefix = "layout."
     private static let problemCharactersMax = 4000
@@ -72,7 +71,7 @@ package struct NodeProfile: Equatable, Sendable {
         return fixed.filter { $0[1] != nil } + layout.sorted { $0.key < $1.key }.map { [Self.layoutPrefix + $0.key, $0.value] }
     }
 
-    /// Returns the reason that a master with this profile must refuse the slave, or nil if the settings known in both layouts agree.
+    /// Returns the reason that a master with this profile must refuse the slave, or nil if the `sharedSettings` known to both agree.
     func refusal(of slave: NodeProfile) -> LinkRefusal? {
         let differences = layout.sorted { $0.key < $1.key }.compactMap { name, value in
             slave.layout[name].flatMap { $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master" }
@@ -84,7 +83,7 @@ package struct NodeProfile: Equatable, Sendable {
 }
 
 extension LinkRefusal {
-    /// The refusal for a build before 0543cd3, such as 92cd3bd. Such a build knows this reason code, so it logs the message too.
+    /// The refusal for a build before commit 0543cd3, such as 92cd3bd. It uses a reason code that those builds know, so they log the message.
     static let earlyRelease: LinkRefusal = LinkRefusal(
         .badFrame,
         "one of these two nodes runs a ddbnode build older than 0543cd3, which cannot be in a cluster with later releases: "

@@ -10,14 +10,14 @@ package struct PendingSemiSyncAcks: Sendable {
 
     package init() {}
 
-    /// The binlog reader restarts. Transactions that are still waiting will be read again.
+    /// Call this when the binlog reader restarts. Transactions that are still waiting will be read again.
     package mutating func reset() { self = PendingSemiSyncAcks() }
 
     /// Tracks the binlog file and offset. `event` must be exactly as the database sent it.
     package mutating func passed(_ event: UnsafeRawBufferPointer) {
         guard let header = EventHeader(event) else { return }
         if header.type == .rotate {
-            // Strip the checksum from the name. It is present even before checksums are negotiated.
+            // Strip the 4-byte checksum from the file name. A rotate event has one even before checksums are negotiated.
             let name = event.dropFirst(EventHeader.byteCount + 8).dropLast(4)
             file = Array(name)
             offset = 0

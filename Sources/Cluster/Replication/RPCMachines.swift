@@ -2,14 +2,14 @@ package import ClusterModel
 
 /// The server side of a peer RPC connection, which starts with the line `.peer 1`. Authenticates, then serves one request at a time.
 ///
-///     challenged ──hello──► ready ──ask──► answering ──answered()──► ready …
-///                             └─snapshotWanted──► giving ──given()──► ready
+///     challenged ──hello──► ready ──ask──► answering ──sendResponse()──► ready …
+///                             └─snapshotWanted──► sendingSnapshot ──finishSnapshot()──► ready
 package struct RPCServerMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// Execute the request, then call `answered`.
+        /// Execute the request, then call `sendResponse`.
         case answer([String?])
-        /// Send a snapshot of the database, then call `given` or `refuse`.
+        /// Send a snapshot of the database, then call `finishSnapshot` or `refuse`.
         case sendSnapshot(SnapshotKind)
         /// Close the connection after flushing pending output.
         case close(LinkRefusal)
@@ -73,7 +73,6 @@ package struct RPCServerMachine: Sendable {
         }
     }
 
-    /// Sends the response to the current request.
     package mutating func answered(_ frame: Frame, nowMs: Int) -> [Action] {
         guard state == .answering else { return [] }
         lastHeardMs = nowMs
@@ -81,7 +80,7 @@ package struct RPCServerMachine: Sendable {
         return [.send(frame)]
     }
 
-    /// The whole snapshot was sent.
+    /// Call this once the whole snapshot was sent.
     package mutating func given(_ done: Frame.SnapshotDone, nowMs: Int) -> [Action] {
         guard state == .giving else { return [] }
         lastHeardMs = nowMs
@@ -94,7 +93,7 @@ package struct RPCServerMachine: Sendable {
         return [.send(.refused(refusal)), .close(refusal)]
     }
 
-    /// Call this periodically to enforce the idle timeout.
+    /// Call this periodically.
     package mutating func ticked(nowMs: Int) -> [Action] {
         guard state == .challenged || state == .ready, nowMs - lastHeardMs > idleMsMax else { return [] }
         return refuse(LinkRefusal(.silent, "no request was received for \(nowMs - lastHeardMs) ms"))
@@ -103,14 +102,14 @@ package struct RPCServerMachine: Sendable {
 
 /// The client side of a peer RPC connection.
 ///
-///     connected ──challenge──► greeted ──welcome──► ready ──ask()──► asking ──response──► ready …
-///                                                     └─wantSnapshot()──► taking ──snapshotDone──► ready
+///     connected ──challenge──► greeted ──welcome──► ready ──sendRequest()──► awaitingResponse ──response──► ready …
+///                                                     └─requestSnapshot()──► receivingSnapshot ──snapshotDone──► ready
 package struct RPCClientMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
-        /// The server is authenticated as the expected node, so `ask` may be called.
+        /// The server is authenticated as the expected node, so `sendRequest` may be called.
         case ready
-        /// The result of the last `ask`: a `response` or `requestFailed` frame.
+        /// A `response` or `requestFailed` frame for the last request.
         case answered(Frame)
         case snapshot(SnapshotStep)
         case close(LinkRefusal)
@@ -167,7 +166,7 @@ package struct RPCClientMachine: Sendable {
             // A different data directory under the expected ID is not that node, so accept no vote, snapshot or checksum from it.
             hello.proof = identity.slaveProof(challenge, hello)
             if let wantedUUID, let uuid = challenge.uuid, uuid != wantedUUID {
-                // Send the hello with its proof anyway, because that node may be about to bootstrap a second cluster.
+                // Send the authenticated hello anyway: the peer may be about to bootstrap a second cluster, and must learn that one exists.
                 let refusal = LinkRefusal(.idTaken, "another data directory claims to be node \(wanted): its uuid is \(uuid), not \(wantedUUID)")
                 return [.send(.hello(hello))] + refuse(refusal)
             }
@@ -200,7 +199,7 @@ package struct RPCClientMachine: Sendable {
         }
     }
 
-    /// Sends a request. The previous request must have received its response.
+    /// The previous request must have received its response.
     package mutating func ask(_ fields: [String?]) -> [Action] {
         precondition(state != .asking, "one request at a time")
         guard state == .ready else { return [] }

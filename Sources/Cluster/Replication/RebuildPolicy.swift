@@ -14,7 +14,7 @@ package struct RebuildPolicy: Sendable {
     package static let backoffInitialMs = 10_000
     package static let pauseMsMax = 3_600_000
 
-    /// The number of snapshots put into service because a transaction could not be applied.
+    /// The number of snapshots that replaced the database because a transaction could not be applied.
     package private(set) var rebuilds = 0
     /// The position just before the transaction that caused the last rebuild.
     private var lastAfter: Position?

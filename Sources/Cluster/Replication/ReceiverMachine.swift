@@ -3,16 +3,15 @@ package import ClusterModel
 
 /// The slave's state machine for its link to the master: it authenticates, joins, then receives events and reports its progress.
 ///
-///     connected ──challenge──► greeted ──welcome──► joined ──resume──► resuming ──resumeAt──► cutting ──matched()──► receiving
-///                                                        └─watch()──► watching
+///     connected ──challenge──► greeted ──welcome──► joined ──resume──► resuming ──resumeAt──► truncatingJournal ──logsMatched()──► receiving
+///                                                        └─useForHeartbeatsOnly()──► heartbeatsOnly
 package struct ReceiverMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
         /// The master admitted this node: store the ID, then call `resume`.
         case joined(id: NodeID, master: NodeID, epoch: Epoch)
-        /// The two logs agree up to this position: truncate the journal there, then call `matched`.
+        /// The two logs agree up to this position: truncate the journal there, then call `logsMatched`.
         case resumeAt(Position)
-        /// Store this member list.
         case members(String)
         /// The events that follow are in this format.
         case format(FormatDescription)
@@ -94,7 +93,7 @@ package struct ReceiverMachine: Sendable {
             events.begin(after: position)
             return [.resumeAt(position)]
         case (.receiving, .members(let text)): return [.members(text)]
-        // The commit position is meaningless until the logs have been matched.
+        // Ignore the heartbeat's commit position until the slave's log is known to be a prefix of the master's.
         case (.joined, .heartbeat(let heartbeat)), (.resuming, .heartbeat(let heartbeat)), (.watching, .heartbeat(let heartbeat)):
             return [.heard(heartbeat)]
         case (.receiving, .heartbeat(let heartbeat)): return [.committed(heartbeat.committed), .heard(heartbeat)]
@@ -209,7 +208,7 @@ package struct ReceiverMachine: Sendable {
         return [.send(.refused(refusal)), .close(refusal)]
     }
 
-    /// Resets the timeout. Any data from the master shows that it is alive.
+    /// Call this for any data from the master, which shows that it is alive.
     package mutating func resetIdleTimeout(nowMs: Int) { lastHeardMs = nowMs }
 
     /// Call this periodically. Closes the link if the master has been silent for longer than the timeout.

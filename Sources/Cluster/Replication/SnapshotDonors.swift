@@ -2,7 +2,7 @@ package import ClusterModel
 
 /// Selects the nodes from which to request a snapshot, in order of preference.
 package enum SnapshotDonors {
-    /// A slave that lags by more transactions than this offers little advantage over the master's binlog.
+    /// A slave that lags by more than this is not asked: its snapshot would save little over replaying the master's binlog.
     package static let behindMax: UInt64 = 10_000
 
     /// Returns the slaves, most advanced first, and then the master, which is busy with client writes.
@@ -15,7 +15,7 @@ package enum SnapshotDonors {
         guard let master = nodes.first(where: { $0.role == .master && $0.id != own }) else { return [] }
         let least = max(floor.sequence, master.applied.sequence - min(master.applied.sequence, behindMax))
         let slaves = nodes.filter {
-            // Under write load, a healthy slave is usually slightly behind.
+            // Do not require a slave to be fully caught up: under write load, a healthy one is usually slightly behind.
             $0.role == .slave && $0.id != own && $0.state.isReplicating && $0.applied > .start
                 && $0.applied.sequence >= least
         }

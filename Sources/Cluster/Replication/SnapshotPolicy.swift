@@ -13,7 +13,6 @@ package struct SnapshotPolicy: Sendable {
 
     /// The inputs to the decision, available once the master has reported its position.
     package struct Facts: Sendable {
-        /// The last transaction in the slave's journal.
         package var written: Position
         /// The last transaction that the slave's database has executed.
         package var applied: Position
@@ -36,10 +35,9 @@ package struct SnapshotPolicy: Sendable {
 
     package func need(_ facts: Facts) -> Need {
         if let gone = facts.gone {
-            // The master knows the GTID's server but never logged that GTID. MariaDB uses error 1236 for all these cases, so match the
-            // text.
+            // The slave has a GTID that the master never logged. MariaDB reports this with error 1236, like a purged binlog, so match the text.
             guard !gone.contains("which is not in the master's binlog") else { return .needsOperator(gone) }
-            // Only an operator may decide to discard these transactions.
+            // A snapshot would discard any transactions that the slave has beyond the master's position. Only an operator may decide that.
             guard max(facts.applied, facts.written) < facts.master else {
                 return .needsOperator("this slave is at \(max(facts.applied, facts.written)) and its master only at \(facts.master)")
             }

@@ -18,7 +18,7 @@ package struct SnapshotQueue<Joiner: Equatable & Sendable>: Sendable {
         joiners.append(joiner)
     }
 
-    /// Removes the joiner. Returns whether it was queued.
+    /// Returns whether the joiner was queued.
     @discardableResult package mutating func left(_ joiner: Joiner) -> Bool {
         guard let index = joiners.firstIndex(of: joiner) else { return false }
         joiners.remove(at: index)

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// Bounds the staleness of a slave's data: the time since the latest master position that the slave has fully applied was reported.
+/// Bounds the staleness of a slave's data: the age of the newest position report from the master that the slave has caught up with.
 package struct StalenessTracker: Sendable {
     private static let heardMax = 1000
     /// The master's reported positions that are not applied yet, with their arrival times, oldest first.
@@ -12,7 +12,7 @@ package struct StalenessTracker: Sendable {
     /// The master reported `position`. `nowMs` is the arrival time on the slave's clock.
     package mutating func heard(_ position: Position, nowMs: Int) {
         guard heard.last.map({ $0.atMs < nowMs }) ?? true else { return }
-        // Drop from the middle: the oldest samples are needed first during catch-up, and the newest when it completes.
+        // Drop a sample from the middle: a slave needs the oldest ones as it starts to catch up, and the newest ones as it finishes.
         if heard.count == Self.heardMax { heard.remove(at: heard.count / 2) }
         heard.append((position, nowMs))
     }

@@ -70,7 +70,7 @@ package struct Membership: Sendable {
 
     // MARK: Text format
 
-    /// Returns nil if the text is not a list. `MemberList.fault` checks whether the list is consistent.
+    /// Returns nil if the text is not a list. `MemberList.validationError` checks whether the list is consistent.
     package static func parse(_ text: String) -> MemberList? {
         var stamp = ConfigurationStamp(epoch: .first, version: 0)
         var members: [Member] = []
@@ -113,7 +113,7 @@ package struct Membership: Sendable {
         guard new != list else { return }
         try TextFile.replaceChecked(path, with: Self.text(new))
         list = new
-        // From now on a missing list is an error again.
+        // Rename a list that the operator set aside, so that a missing list file is an error again.
         if rename(wrongPath, path + ".before") != 0, errno != ENOENT { throw SystemError("rename \(wrongPath)") }
     }
 
@@ -126,8 +126,8 @@ package struct Membership: Sendable {
         case refused(Problem)
     }
 
-    /// - Parameter isOfMaster: whether the list comes from the master that this node follows. If so, an unforced list replaces a forced
-    /// one, whatever their stamps.
+    /// - Parameter isFromMaster: Whether the list comes from the master that this node follows. If so, an ordinary list replaces one from a
+    ///   forced promotion, even if its stamp is older.
     package mutating func offered(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false) -> ServerCapabilities {
         do throws(Problem) {
             guard let list = Self.parse(text) else { throw .unreadable }

@@ -19,22 +19,20 @@ extension NodeDirectory {
         package var readAhead = false
         /// Whether this node's member list disabled elections while other nodes may still elect under the previous list.
         package var othersMayElect = false
-        /// The end of this node's writes as master, which may not be in the cluster's log. That must be resolved before the database
-        /// starts.
+        /// The end of this node's writes as master. The database may not start until it is known whether the cluster's log contains them.
         package var unsettled: Position?
-        /// The ID of the boot during which the database last ran.
+        /// The kernel's boot ID when the database last ran.
         var boot: String?
         /// A crash may have left the DDL statement after this position applied but unrecorded.
         package var doubtAfter: Position?
-        /// Whether the journal has a mark file with its acknowledged position.
+        /// Whether the journal has a `JournalMark` file with its acknowledged position.
         package var marksJournal = false
-        /// Whether a member list has been stored.
         package var isListed = false
         /// Whether the node was removed from its cluster.
         package var isRemoved = false
         /// Whether the node yielded to a rival master. It neither votes nor campaigns until its log is a prefix of another master's.
         package var gaveWay = false
-        /// Set while an operator has paused failover. Only this master then campaigns without being asked.
+        /// The master for which an operator has paused failover. No other node campaigns unless it is asked to.
         package var pausedFor: NodeID?
         /// On a witness, the nodes that it may vote for.
         package var inSync: InSyncRecord?

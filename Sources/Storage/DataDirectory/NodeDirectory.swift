@@ -149,13 +149,13 @@ package import SystemIO
         try save()
     }
 
-    /// Must be durable before a vote is granted.
+    /// The election state must be durable before a vote is granted.
     package func keep(_ hardState: HardState) throws(SystemError) { try keep { $0.hardState = hardState } }
 
-    /// Must be durable before the witness responds to its leader.
+    /// The in-sync record must be durable before the witness responds to its leader.
     package func keep(_ record: InSyncRecord) throws(SystemError) { try keep { $0.inSync = record } }
 
-    /// Must be durable before the node steps down.
+    /// The flag must be durable before the node steps down for a rival master.
     package func keep(gaveWay: Bool) throws(SystemError) { if state.gaveWay != gaveWay { try keep { $0.gaveWay = gaveWay } } }
 
     /// Must be called before the database accepts its first write.
@@ -164,7 +164,7 @@ package import SystemIO
         try keep { $0.wrote = true }
     }
 
-    /// Must be called only after the journal's mark is durable.
+    /// Call this only after the `JournalMark` file is durable.
     package func storeMarksJournal() throws(SystemError) { if !state.marksJournal { try keep { $0.marksJournal = true } } }
 
     package func keep(pausedFor master: NodeID?) throws(SystemError) { if state.pausedFor != master { try keep { $0.pausedFor = master } } }
@@ -174,7 +174,7 @@ package import SystemIO
     /// Records that a member list exists, so that a missing file is an error from now on.
     package func storeListed() throws(SystemError) { if !state.isListed { try keep { $0.isListed = true } } }
 
-    /// Store true before the member list that requires it, and false after the list.
+    /// Store true before storing a member list that disables elections. Store false only after the list.
     package func keep(othersMayElect: Bool) throws(SystemError) {
         if state.othersMayElect != othersMayElect { try keep { $0.othersMayElect = othersMayElect } }
     }
@@ -192,12 +192,10 @@ package import SystemIO
     /// Records that everything another node may have received is durable here.
     package func clearReadAhead() throws(SystemError) { if state.readAhead { try keep { $0.readAhead = false } } }
 
-    /// Whether a power failure may have lost transactions here that other nodes have. New writes would reuse their GTIDs for different
-    /// content.
+    /// Whether a power failure may have lost transactions here that other nodes have. New writes would then reuse those GTIDs.
     package var mayLackWhatItSent: Bool { state.readAhead && machineRestarted }
 
-    /// Records that the journal holds everything the database wrote, up to `position`. Nil means the database is known to match the
-    /// cluster's log.
+    /// Records that the journal holds all of the former master's writes, up to `position`. Nil means that the database matches the cluster's log.
     package func keep(unsettled position: Position?) throws(SystemError) {
         guard state.wrote || state.unsettled != position else { return }
         try keep {
@@ -227,7 +225,7 @@ package import SystemIO
         try save()
     }
 
-    /// Stores the position until the doubtful transaction is applied, because the database may crash again before that.
+    /// Keeps the position stored until the in-doubt DDL statement after it is applied, because the database may crash again before that.
     package func keep(doubtAfter position: Position?) throws(SystemError) {
         guard state.doubtAfter != position else { return }
         state.doubtAfter = position

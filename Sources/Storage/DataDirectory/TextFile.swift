@@ -30,7 +30,7 @@ package enum TextFile {
     /// Returns nil if the file does not exist. A file larger than `bytesMax` is an error and is not truncated.
     package static func read(_ path: String) throws(SystemError) -> String? { try readBytes(path).map { String(decoding: $0, as: UTF8.self) } }
 
-    /// Reads a file written by `replaceChecked` or by an earlier version. Returns nil if the file does not exist.
+    /// Reads a file written by `replaceChecksummed`, or by a release without checksums. Returns nil if the file does not exist.
     package static func readChecked(_ path: String) throws(Problem) -> Content? {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try readBytes(path) } catch { throw .system(error) }

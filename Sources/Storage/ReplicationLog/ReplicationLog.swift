@@ -8,12 +8,11 @@ package import NodeLogging
 /// The node's copy of the cluster's log, wherever it is stored.
 ///
 /// A master's log is its database's binlog. A slave receives the log into its journal, and its database's binlog has the part that it has
-/// applied. Read the log with `committedTransactions`, and keep it from being purged with `pin`.
+/// applied. Read the log with `committedTransactions`, and keep it from being purged with `retainLog`.
 @LoopActor package final class ReplicationLog {
     package var settings: ReplicationSettings
     /// Nil unless the database is a replica of the journal, as on a slave and during a takeover.
     package private(set) var journal: Journal?
-    /// Removes old binlog files when it is ticked.
     package private(set) lazy var purge = BinlogPurge(self)
     let loop: EventLoop
     let log: NodeLog
@@ -49,14 +48,14 @@ package import NodeLogging
         return pin
     }
 
-    /// Begins retention for a new role. `peers` returns the lowest position that another node may continue from.
+    /// Restarts retention when the node changes role. `peers` returns the lowest position that another node may resume from.
     package func beginRetention(forPeers peers: @escaping @LoopActor () -> Position) {
         peersPin?.release()
-        // A rollback may have replaced files that the previous purge knew.
+        // Start a new `BinlogPurge`, because a rollback may have replaced the files whose positions the old one cached.
         (peersPin, purge) = (pin(peers), BinlogPurge(self))
     }
 
-    /// The lowest pinned position, or nil if nothing is pinned.
+    /// Nil if nothing is pinned.
     package var pinned: Position? { pins.map { $0.position() }.min() }
 
     // MARK: Changing stores
@@ -69,7 +68,7 @@ package import NodeLogging
         }
     }
 
-    /// The database has stopped replicating from the journal.
+    /// Call this when the database has stopped replicating from the journal.
     package func leaveJournal() { journal = nil }
 
     /// Syncs the end of a stopped database's binlog, if slaves may have received it before it was durable here.
@@ -84,7 +83,7 @@ package import NodeLogging
     }
 }
 
-/// A claim on the part of the log after a position, which may advance.
+/// Keeps the log after a position from being purged. The position may advance.
 @LoopActor package final class RetentionPin {
     fileprivate let position: @LoopActor () -> Position
     private weak var owner: ReplicationLog?

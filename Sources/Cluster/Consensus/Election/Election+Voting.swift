@@ -5,7 +5,7 @@ extension Election {
     package mutating func received(_ request: VoteRequest, from candidate: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
         var actions: [Action] = []
         let isHeard = request.kind == .handOver || !isSticky(nowMs)
-        // A removed node has an old configuration, so its epoch cannot disrupt the cluster either.
+        // Ignore the epoch of a candidate with an older configuration, so that a removed node cannot disrupt the cluster.
         let isKnown = standing.configuration.isKnown && request.stamp >= standing.configuration.stamp
         if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adopt(request.epoch, nowMs: nowMs) }
         // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses its in-sync set.
@@ -21,7 +21,7 @@ extension Election {
 
     /// Handles a voter's response.
     package mutating func received(_ reply: VoteReply, from voter: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
-        // The node that refused may have the newer log without knowing that it is a voter.
+        // Send the configuration after a refusal: the refusing node may have the newer log, but not know that it is a voter and may campaign.
         let configurationUpdate = reply.isGranted ? [] : [Action.send(.configuration(standing.configuration), to: voter)]
         guard reply.epoch <= epoch else { return adopt(reply.epoch, nowMs: nowMs) + configurationUpdate }
         guard reply.isGranted else { return configurationUpdate }
@@ -110,7 +110,7 @@ extension Election {
         return had == nil ? [] : [.follow(leader: nil, epoch)]
     }
 
-    /// Resets the election timer. The timeout is randomized so that nodes do not all campaign at once.
+    /// The timeout is randomized so that nodes do not all campaign at once.
     mutating func wait(_ nowMs: Int) { dueMs = nowMs + random.number(in: electionTimeoutMs..<2 * electionTimeoutMs) }
 }
 

@@ -6,8 +6,8 @@ package import ClusterModel
 ///        ▲ ◄── a leader heard, a later epoch seen ──┴─────────────┘             │
 ///        └──────────────── a later epoch, majority silent, resigned ────────────┘
 ///
-/// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist` before the next
-/// action. The "failover rules" that comments in this target cite by number are in Docs/Internals/Consensus.md, "The rules".
+/// Times come from the caller's monotonic clock. The caller performs the actions in order, and completes a `persist` before the next one.
+/// The "Failover Rules" that comments in this target cite by number are in Docs/Internals/Consensus.md, "The rules".
 package struct Election: Sendable {
     package enum Action: Equatable, Sendable {
         /// Write the state durably before performing any later action.
@@ -42,7 +42,7 @@ package struct Election: Sendable {
     var stage = Stage.follower(leader: nil)
     /// The time of the last contact from a leader; nil if there was none or the leader is gone.
     var heardLeaderMs: Int?
-    /// The deadline for the next call to `ticked` while this node is not the leader.
+    /// The deadline for the next call to `checkTimeouts` while this node is not the leader.
     package internal(set) var dueMs: Int
     /// Whether this node has already delayed its campaign in favor of other nodes since the last contact from a leader.
     var hasDeferredCampaign = false
@@ -82,7 +82,7 @@ package struct Election: Sendable {
         }
     }
 
-    /// Advances time. Call this at `dueMs`, and at the heartbeat interval while this node is the leader.
+    /// Call this at `electionDeadlineMs`, and at the heartbeat interval while this node is the leader.
     package mutating func ticked(nowMs: Int, standing: VoterState) -> [Action] {
         if case .leader(var contact) = stage {
             // Failover Rule 5: a leader steps down when no majority has responded for an election timeout.
@@ -97,15 +97,14 @@ package struct Election: Sendable {
             return forgetLeader()
         }
         if standing.campaignsLast, !hasDeferredCampaign, !alone {
-            // Every node detects a silent leader within two timeouts, so after one more all others have had a chance to campaign.
+            // Every node detects a silent leader within two timeouts. Waiting one extra timeout lets all other nodes campaign first.
             (hasDeferredCampaign, dueMs) = (true, nowMs + electionTimeoutMs)
             return forgetLeader()
         }
         return campaign(alone ? .vote : .preVote, nowMs: nowMs, standing: standing)
     }
 
-    /// A heartbeat or other data arrived from a leader. A leader of an earlier epoch is ignored; the caller should send it the current
-    /// epoch.
+    /// Call this for any data from a leader. A leader of an earlier epoch is ignored; the caller should send it the current epoch.
     package mutating func heardLeader(_ id: NodeID, epoch: Epoch, nowMs: Int) -> [Action] {
         guard epoch >= self.epoch else { return [] }
         var actions = epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : []
@@ -133,7 +132,7 @@ package struct Election: Sendable {
         stage = .leader(contact)
     }
 
-    /// A message carried this epoch. Adopts the epoch if it is later than the current one.
+    /// Adopts the epoch of a received message if it is later than the current one.
     package mutating func saw(_ epoch: Epoch, nowMs: Int) -> [Action] { epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : [] }
 
     /// Steps down voluntarily, and lets the other nodes campaign first in the next election.
@@ -144,7 +143,7 @@ package struct Election: Sendable {
         return actions
     }
 
-    /// Starts a leadership transfer to `target`. This node remains the leader unless and until `target` is elected.
+    /// This node remains the leader unless and until `target` is elected.
     package func handOver(to target: NodeID) -> [Action] {
         isLeader && target != own ? [.send(.timeoutNow(epoch), to: target)] : []
     }

@@ -6,7 +6,7 @@ package enum ElectionMessage: Equatable, Sendable {
     case voteReply(VoteReply)
     /// The leader of this epoch asks the recipient to start an election immediately, for a planned switchover.
     case timeoutNow(Epoch)
-    /// Sent to a candidate whose configuration is older than the voter's, and to a voter that refused, whose own may be the older one. A
+    /// The sender's configuration. A voter sends it to a candidate with an older one, and a candidate sends it to a voter that refused. A
     /// non-leader durably installs a newer configuration from any sender. Otherwise one node could have the newer log and another the newer
     /// configuration, and neither could be elected.
     case configuration(Configuration)
@@ -26,7 +26,6 @@ package struct VoteRequest: Equatable, Sendable {
     /// The epoch that the candidate would lead. For `preVote`, this is the epoch after the candidate's current one.
     package let epoch: Epoch
     package let logEnd: LogEnd
-    /// The stamp of the configuration under which the candidate campaigns.
     package let stamp: ConfigurationStamp
 
     package init(kind: Kind, epoch: Epoch, logEnd: LogEnd, stamp: ConfigurationStamp) {
@@ -40,7 +39,6 @@ package struct VoteRequest: Equatable, Sendable {
 /// The response to a `VoteRequest`.
 package struct VoteReply: Equatable, Sendable {
     package let isPreVote: Bool
-    /// The epoch in the request.
     package let asked: Epoch
     /// The voter's current epoch.
     package let epoch: Epoch

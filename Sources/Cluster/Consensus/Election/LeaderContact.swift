@@ -7,7 +7,7 @@ package import ClusterModel
 package struct LeaderContact: Equatable, Sendable {
     private let own: NodeID
     private var sinceMs: Int
-    /// The voters at the last check; nil before the first check.
+    /// Nil before the first check.
     private var voters: [NodeID]?
     private var answeredMs: [NodeID: Int] = [:]
 

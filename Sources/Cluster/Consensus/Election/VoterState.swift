@@ -4,14 +4,15 @@ package import ClusterModel
 package struct VoterState: Equatable, Sendable {
     /// The last entry of the node's log, which consists of its database and its journal.
     package let logEnd: LogEnd
-    /// The last entry that the node ever acknowledged. The log ends earlier only if the disk lost data. Votes use the acknowledged
-    /// position, because that is the one that a leader counted.
+    /// The last entry that the node ever acknowledged. It is beyond `logEnd` only if the disk lost data. Votes use this position, because a
+    /// leader may have counted the ack toward a commit.
     package let acknowledged: LogEnd
     package let configuration: Configuration
-    /// Whether the node could serve: its private database is running, failover is automatic, and no rebuild is active. It votes either way.
+    /// Whether the node could serve as master: the database that it manages is running, failover is automatic, and no rebuild is active.
+    /// A node votes even if this is false.
     package let isElectable: Bool
-    /// The database cannot currently apply the whole log, so the node campaigns only if no other is elected. It may be the only node with
-    /// the complete log, which it can still send to the others.
+    /// The database cannot currently apply the whole log, so the node campaigns only if no other node is elected. It does campaign then,
+    /// because it may be the only node that can send the complete log to the others.
     package let campaignsLast: Bool
     /// On a witness, the nodes that it may vote for regardless of their logs. Nil on a data node.
     package let trusted: [NodeID]?
@@ -28,7 +29,6 @@ package struct VoterState: Equatable, Sendable {
         self.campaignsLast = campaignsLast
     }
 
-    /// Whether the log has lost entries that the node once acknowledged.
     package var isShort: Bool { logEnd < acknowledged }
 
     /// Failover Rule 1: the minimum log end that a candidate needs for this node's vote. A node that lost entries votes as if it had them.

@@ -3,20 +3,20 @@
 /// Time is measured in the caller's ticks, so that a stall of the node itself is not mistaken for a database failure.
 package struct DatabaseHealthCheck: Sendable {
     package enum Trouble: Equatable, Sendable {
-        /// The database has not responded for this long to a probe that needs only a thread.
+        /// The database has not responded for this long to a probe that any free server thread could answer.
         case silent(ms: Int)
         /// Only this many bytes are free on the database's disk, so the next write fails or blocks.
         case full(freeBytes: UInt64)
     }
 
     package static let tickMs = 500
-    /// A disk counts as full below this many free bytes, and remains so until `enoughBytes` are free.
+    /// A disk counts as full below this many free bytes, and remains so until `diskRecoveredAtBytes` are free.
     package static let lowBytes: UInt64 = 16 << 20
     package static let enoughBytes: UInt64 = 64 << 20
-    /// Files can be short-lived, so a disk is reported as full only after it has been full for this long.
+    /// Temporary files can fill a disk briefly, so it is reported as full only after this long.
     package static let fullForMs = 2000
 
-    /// The response timeout; nil disables it.
+    /// Nil disables the timeout.
     package var silentAfterMs: Int?
     private var unansweredTicks = 0
     private var lowTicks = 0
@@ -52,6 +52,6 @@ package struct DiskSpace: Equatable, Sendable {
 
     package init(freeBytes: UInt64, sizeBytes: UInt64) { (self.freeBytes, self.sizeBytes) = (freeBytes, sizeBytes) }
 
-    /// Whether an operator should be warned. Without a configured minimum it is a tenth of the disk, and at most 10 GiB.
+    /// Whether to warn an operator about low disk space. `freeBytesMin` defaults to a tenth of the disk, but at most 10 GiB.
     package func isLow(freeBytesMin: Int?) -> Bool { freeBytes < freeBytesMin.map { UInt64($0) } ?? min(sizeBytes / 10, 10 << 30) }
 }

@@ -2,8 +2,8 @@ package import ClusterModel
 
 /// Detects split brain after a forced promotion: the excluded nodes may only be partitioned off, and may have a master of their own.
 ///
-/// Their acknowledged writes are on a majority, while this node's are on no other node. So this node steps down once it has seen their
-/// master serve for a while.
+/// The other master's acknowledged writes are on a majority, while this node's are not. So this node steps down once it has seen the other
+/// master serve for three election timeouts.
 package struct ForcedLeadership {
     /// Another node that claims to be the leader, with the times of its first and latest claim.
     private var rival: (id: NodeID, sinceMs: Int, lastMs: Int)?
@@ -12,7 +12,7 @@ package struct ForcedLeadership {
 
     /// An excluded node reported that it is the leader. Returns true if this node must step down.
     ///
-    /// A master that was frozen makes the same claim until it notices that it has no followers, which takes an election timeout.
+    /// One report is not enough: a master that was suspended also claims to lead, until an election timeout shows that it has no followers.
     package mutating func saw(_ id: NodeID, electionTimeoutMs: Int, nowMs: Int) -> Bool {
         let isSame = rival.map { $0.id == id && nowMs - $0.lastMs <= 2 * max(1000, electionTimeoutMs) } ?? false
         let sinceMs = isSame ? rival?.sinceMs ?? nowMs : nowMs
@@ -22,8 +22,8 @@ package struct ForcedLeadership {
 }
 
 extension MemberList {
-    /// Whether the master was promoted by force and the unreachable excluded nodes outnumber the voters. Those nodes may still be running,
-    /// in which case they take precedence.
+    /// Whether the master was promoted by force and the unreachable excluded nodes outnumber the voters. If the excluded nodes are still
+    /// running, this master must yield to them.
     /// - Parameter connected: The nodes that follow the master.
     package func isOutnumbered(_ connected: Set<NodeID>) -> Bool {
         guard isForced else { return false }

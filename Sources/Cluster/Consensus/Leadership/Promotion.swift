@@ -5,7 +5,7 @@ package enum Promotion: Equatable, Sendable {
     /// A majority is reachable, so the node campaigns in a normal election.
     case stand
     /// The node leads without the votes of the unreachable nodes. `isSafe` means that no acknowledged write can be lost, provided that the
-    /// reachable nodes vote for it first. Their earlier status responses are not binding.
+    /// reachable nodes first vote for it. A vote is needed because a status response does not stop a node from following another leader.
     case lead(reached: Set<NodeID>, isSafe: Bool)
     case refused(Refusal)
 
@@ -48,7 +48,7 @@ extension Configuration {
 
     /// Whether each acknowledged write must be on at least one of these nodes, given that every write is on `copies` nodes.
     package func coverAllWrites(_ nodes: Set<NodeID>, copies: Int) -> Bool {
-        // With a witness, the master may have continued alone.
+        // With a witness, the master may have committed writes that only it stores.
         holders.filter { nodes.contains($0) }.count > holders.count - (witness == nil ? copies : 1)
     }
 

@@ -11,7 +11,6 @@ package struct ReadIndex<Read> {
         let read: Read
     }
 
-    /// The number of the last heartbeat sent.
     package private(set) var heartbeat: UInt64 = 0
     private var waiting: [Waiting] = []
 
@@ -24,10 +23,9 @@ package struct ReadIndex<Read> {
 
     package mutating func came(_ read: Read) { waiting.append(Waiting(heartbeat: heartbeat + 1, read: read)) }
 
-    /// A majority, including the leader, has acknowledged this heartbeat and thus all earlier ones. Returns the reads that may now be
-    /// served.
+    /// Returns the reads that may be served now that a majority, including the leader, has acknowledged this heartbeat.
     package mutating func answered(_ heartbeat: UInt64) -> [Read] {
-        // Failover Rule 5: no node in that majority had seen a later epoch when the read arrived.
+        // Failover Rule 5: when these reads arrived, no node of the acknowledging majority had seen a later epoch.
         take { $0.heartbeat <= heartbeat }
     }
 

@@ -6,11 +6,11 @@ package import ClusterModel
 ///        └──────────┴─ lost, failed: it follows again ───────┴─ lost, failed: the database restarts as a slave
 package struct Takeover: Equatable, Sendable {
     package enum Phase: Equatable, Sendable {
-        /// The journal's tail and the epoch marker are being replicated to a quorum.
+        /// The journal's tail and the epoch marker (the new leader's first entry) are being replicated to a quorum.
         case shipping
         /// The database is applying the tail and the marker.
         case applying
-        /// SQL statements are restoring full durability, enabling the commit gate and turning off read-only mode.
+        /// SQL statements are restoring full durability, making commits wait for a quorum and turning off read-only mode.
         case opening
         case serving
         case ended
@@ -21,7 +21,7 @@ package struct Takeover: Equatable, Sendable {
         case appendMarker(GTID)
         /// Let the database apply the journal up to this position.
         case apply(through: Position)
-        /// Restore full durability, enable the commit gate, set this `server_id`, and allow writes.
+        /// Restore full durability, make commits wait for a quorum, set this `server_id`, and allow writes.
         case open(server: UInt32)
         /// Start serving clients.
         case serve
@@ -38,7 +38,7 @@ package struct Takeover: Equatable, Sendable {
     package static func begun(_ epoch: Epoch, own: NodeID, logEnd: Position) -> (Takeover, [Action])? {
         guard let writer = WriterID(epoch: epoch, node: own) else { return nil }
         let takeover = Takeover(epoch: epoch, marker: GTID(domain: 0, server: writer.server, sequence: logEnd.sequence + 1))
-        // Failover Rule 2: the tail is not applied yet, because another leader may still truncate it.
+        // Failover Rule 2: do not apply the journal's uncommitted tail yet, because another leader may still truncate it.
         return (takeover, [.appendMarker(takeover.marker)])
     }
 
@@ -62,15 +62,15 @@ package struct Takeover: Equatable, Sendable {
         return [.open(server: marker.server)]
     }
 
-    /// The database accepts writes, and each commit waits at the commit gate.
+    /// The database now accepts writes, and each commit waits for a quorum.
     package mutating func opened() -> [Action] {
         guard phase == .opening else { return [] }
         phase = .serving
         return [.serve]
     }
 
-    /// Whether the database is still configured as a slave. If it is not and this node steps down, the uncommitted tail of the binlog is
-    /// moved to the journal, and the database restarts as a slave, which rolls that tail back.
+    /// If this is false and the node steps down, the binlog's uncommitted tail is moved to the journal. The database then restarts as a
+    /// slave, which rolls that tail back.
     ///
     /// Failover Rule 4: waiting commits are rolled back, never released.
     package var isStillSlave: Bool { phase == .shipping || phase == .applying }

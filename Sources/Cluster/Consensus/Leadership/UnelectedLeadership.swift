@@ -12,7 +12,7 @@ package struct UnelectedLeadership: Equatable, Sendable {
     package let mayLackWhatItSent: Bool
     /// The node's member list disabled elections, but nodes that did not have that list yet may have elected another master.
     package let othersMayElect: Bool
-    /// The outcome of the node's last writes as master is not known yet.
+    /// It is not known yet whether the cluster committed the node's last writes as master.
     package let isUnsettled: Bool
 
     package init(isBootstrapNode: Bool, wrote: Bool, hardState: HardState, mayLackWhatItSent: Bool, othersMayElect: Bool, isUnsettled: Bool) {
@@ -24,7 +24,7 @@ package struct UnelectedLeadership: Equatable, Sendable {
         self.isUnsettled = isUnsettled
     }
 
-    /// Call this again after querying the other members for a later epoch, because the member list may have arrived in the meantime.
+    /// Whether the node may lead. Check again after asking the other members for a later epoch: a member list may have arrived meanwhile.
     package func isAllowed(_ own: NodeID, _ configuration: Configuration, _ rules: ElectionRules) -> Bool {
         // A node that was removed from the cluster, or is not a voter, cannot be its master.
         guard !configuration.isKnown || configuration.member(own)?.kind == .voter else { return false }

@@ -19,7 +19,7 @@ package struct ApplyLimit: Equatable, Sendable {
         return true
     }
 
-    /// The link to the leader ended. Even if that leader committed without waiting for acks, the next leader may wait for them.
+    /// Limits applying to what is already written. The old leader may have committed without waiting for acks, but the next one may wait.
     package mutating func linkEnded(written: Position) {
         if commitment == .all { commitment = .upTo(written) }
     }

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The fate of a former master's last writes when its database restarts as a slave.
+/// What happens to a former master's last, possibly uncommitted writes when its database restarts as a slave.
 package enum InDoubtWrites: Equatable, Sendable {
     /// The cluster has the writes, or there are none: the database starts unchanged.
     case kept

@@ -24,8 +24,8 @@ package struct InSyncRecord: Hashable, Sendable {
 
 /// The leader's side of the in-sync set in a cluster with a witness. A transaction commits only when all nodes in the set store it.
 ///
-/// The witness votes only for nodes in the set on its disk. So a node leaves the master's set only after the witness has stored the smaller
-/// set, and a new node counts before the witness learns of it. While a change is in flight, the union of both sets counts.
+/// The witness votes only for nodes in the set on its disk. So the leader stops waiting for a node only after the witness has stored the
+/// smaller set, and starts waiting for a new node before the witness learns of it. During a change, the nodes of both sets are required.
 package struct InSyncSet: Equatable, Sendable {
     package enum Action: Equatable, Sendable {
         /// Send the record to the witness, which responds once it is durable. Until then, resend it on each new link to the witness.
@@ -49,8 +49,8 @@ package struct InSyncSet: Equatable, Sendable {
     /// A new leader need not know the witness's stored set: all data nodes count until the leader has recorded a set of its own.
     ///
     /// - Parameters:
-    ///   - begun: The epoch's marker. If the leader resumes without a marker, or the witness joined later, the end of the leader's log at
-    /// the time when all data nodes began to count.
+    ///   - begun: The epoch's first entry. If there is none, or the witness joined later, the end of the leader's log at the time when
+    ///     commits began to require all data nodes.
     package init(own: NodeID, epoch: Epoch, begun: Position, configuration: Configuration) {
         self.own = own
         self.epoch = epoch
@@ -64,11 +64,10 @@ package struct InSyncSet: Equatable, Sendable {
     /// The minimum size of the set: every majority that excludes the witness must intersect it.
     package var sizeMin: Int { max(1, configuration.holders.count - configuration.majority + 1) }
 
-    /// The leader found that these data nodes, including itself, are keeping up.
+    /// Proposes these data nodes, which include the leader and are keeping up with it, as the new set (Failover Rule 7).
     ///
-    /// Failover Rule 7. Does nothing while another change is pending, if too few nodes would remain, or before a majority has stored this
-    /// leader's member list: a list from which an earlier leader had just removed the witness could elect with a majority that misses the
-    /// set.
+    /// Does nothing while another change is pending, or if too few nodes would remain. It also waits until a majority has stored this leader's
+    /// member list. An earlier leader may have left a list without the witness, under which a node outside the set could be elected.
     ///
     /// - Parameter listHolders: The nodes that have stored the member list.
     package mutating func foundInSync(_ nodes: Set<NodeID>, quorum: QuorumTracker, listHolders: Set<NodeID>) -> [Action] {
@@ -98,11 +97,11 @@ package struct InSyncSet: Equatable, Sendable {
         return [.record(record)]
     }
 
-    /// The witness was removed. The current set still counts until the old configuration can no longer elect a leader; see `mayEnd`.
+    /// Freezes the set. Commits still require its nodes until `canBeDropped` is true.
     package mutating func witnessLeft() { isFrozen = true }
 
-    /// Whether the set can be dropped because the old configuration can no longer elect a leader. `holders` are the nodes that have stored
-    /// the configuration without the witness, and therefore vote for no candidate with an older one.
+    /// Whether the configuration with the witness can no longer elect a leader. `holders` are the nodes that have stored the configuration
+    /// without the witness, and therefore vote for no candidate with an older one.
     ///
     /// Once the whole set has the new list, no other node can win: the witness votes only for nodes in the set, and every majority without
     /// the witness includes one of them.
@@ -110,8 +109,7 @@ package struct InSyncSet: Equatable, Sendable {
         isFrozen && (holders.isSuperset(of: counted) || !configuration.isMajority(Set(configuration.voters).subtracting(holders)))
     }
 
-    /// A node joins the set only if it durably stores all committed entries. Earlier leaders may have committed everything before the
-    /// marker.
+    /// A node joins the set only if it durably stores all committed entries. Any entry before `epochStart` may have been committed.
     private func holdsAll(_ node: NodeID, _ quorum: QuorumTracker) -> Bool {
         quorum.position(of: node) >= max(quorum.watermark, begun)
     }

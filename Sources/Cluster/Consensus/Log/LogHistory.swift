@@ -20,7 +20,7 @@ package struct LogHistory: Hashable, Sendable {
     package private(set) var runs: [Run] = []
     /// Whether the history reaches back to the log's first transaction.
     package private(set) var isComplete: Bool
-    /// Sessions of an external master that log under different server ids can begin a new run with every transaction.
+    /// Bounds the history: if an external master's sessions log under different server IDs, every transaction can begin a new run.
     static let runsMax = 4096
 
     /// Creates a history with no runs. If complete, it describes an empty log.
@@ -33,11 +33,9 @@ package struct LogHistory: Hashable, Sendable {
         self.isComplete = isComplete
     }
 
-    /// Creates a history from a GTID list such as `gtid_binlog_state` (each writer's last GTID, in any order). An empty list means an empty
-    /// log.
+    /// Creates a history from a GTID list such as `gtid_binlog_state` (each writer's last GTID, in any order). An empty list is an empty log.
     ///
-    /// Only domain 0 counts. If the sequence numbers cannot belong to one log, only the highest is used, which is incomplete but never
-    /// wrong.
+    /// Only domain 0 counts. If the sequence numbers cannot belong to one log, only the highest is used: incomplete, but never wrong.
     package init(state: [GTID]) {
         var runs: [Run] = []
         for gtid in state.filter({ $0.domain == 0 }).sorted(by: { $0.sequence < $1.sequence }) {
@@ -78,7 +76,7 @@ package struct LogHistory: Hashable, Sendable {
         }
     }
 
-    /// Returns this history as a leader's log, which contains every transaction that any node has from the writer `server`.
+    /// Returns this history extended by an open-ended run of the leader `server`. A leader has every transaction that it ever wrote.
     package func led(by server: UInt32) -> LogHistory {
         var led = self
         led.append(GTID(domain: 0, server: server, sequence: .max))

@@ -13,7 +13,7 @@ package enum LogMatch: Equatable, Sendable {
     ///   - common: The last entry that both logs have, as determined by the leader.
     ///   - logEnd: The end of the follower's log.
     package init(common: Position, logEnd: Position, applied: Position) {
-        // Failover Rule 3: applied entries were below the watermark, so they must be in every later leader's log.
+        // Failover Rule 3: a follower applies only committed entries, so every later leader's log must contain them.
         if common < applied {
             self = .diverged(common: common, applied: applied)
         } else {

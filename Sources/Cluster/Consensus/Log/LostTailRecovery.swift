@@ -9,8 +9,8 @@ package struct LostTailRecovery: Equatable, Sendable {
 
     package mutating func linkEnded() { goal = nil }
 
-    /// Call this when a leader reports over a link whose logs were matched, or when the local log grows. Returns true once the node is no
-    /// longer accountable for anything beyond its current log.
+    /// Whether the node has caught up far enough to forget its lost entries. Call this when the local log grows, and when a leader reports
+    /// its position after the two logs were matched.
     ///
     /// - Parameters:
     ///   - leaderEnd: The end of the leader's log, as last reported.

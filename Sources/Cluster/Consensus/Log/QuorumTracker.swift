@@ -31,7 +31,7 @@ package struct QuorumTracker: Sendable {
         return advance()
     }
 
-    /// The master durably stores everything up to `position`.
+    /// Records that the master durably stores everything up to `position`. Returns true if the watermark advanced.
     package mutating func ownIsDurable(to position: Position) -> Bool {
         guard ownDurable < position else { return false }
         ownDurable = position
@@ -63,7 +63,7 @@ package struct QuorumTracker: Sendable {
         voters.count { $0 != own && reachable.contains($0) } + (voters.contains(own) ? 1 : 0) < copies
     }
 
-    /// Marks everything up to `position` as committed under the rule that applied when it was written.
+    /// Treats everything up to `position` as committed, because it met the quorum requirement in force when it was written.
     package mutating func assume(_ position: Position) { watermark = max(watermark, position) }
 
     private mutating func advance() -> Bool {

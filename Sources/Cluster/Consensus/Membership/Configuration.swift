@@ -72,7 +72,7 @@ package struct Configuration: Hashable, Sendable {
     package func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
     package func isMajority(_ nodes: Set<NodeID>) -> Bool { voters.count { nodes.contains($0) } >= majority && !voters.isEmpty }
 
-    /// Returns the same members under the stamp of a new leader in `epoch`.
+    /// Returns the same members with the next version number, as issued by the leader of `epoch`.
     package func restamped(in epoch: Epoch) -> Configuration {
         Configuration(stamp: ConfigurationStamp(epoch: epoch, version: stamp.version + 1), members: members)
     }

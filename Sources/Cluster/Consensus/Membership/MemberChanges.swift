@@ -2,7 +2,7 @@ package import ClusterModel
 
 /// The master's membership state machine: it bootstraps the member list, and admits, promotes and removes nodes.
 ///
-///     begun() ── bootstrap, or an elected leader's restamping ──► admit, promote, remove, in any order
+///     start() ── bootstrap, or an elected leader reissues the list ──► admit, promote, remove, in any order
 ///
 /// No instance exists until the list contains the master itself, so no node can be admitted before the cluster is bootstrapped.
 ///
@@ -45,7 +45,7 @@ package struct MemberChanges: Sendable {
     /// The list disabled elections, and some voters may not have it yet. The master must persist this flag before the list.
     package private(set) var othersMayElect: Bool
 
-    /// This node became leader of `epoch` and now owns the list.
+    /// Creates the state machine for a node that became leader of `epoch`.
     ///
     /// - Parameters:
     ///   - own: This node's current identity and address. Its kind is taken from the list.
@@ -107,7 +107,7 @@ package struct MemberChanges: Sendable {
 
     // MARK: Changing
 
-    /// Re-evaluates the settings, which may have changed. Call this before each change, and perform the returned actions.
+    /// Applies the election settings, which may have changed. Call this before each membership change, and perform the returned actions.
     package mutating func reviewed(_ facts: Facts) -> [Action] {
         let elects = facts.rules.elects(configuration)
         if elects || installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
@@ -119,7 +119,7 @@ package struct MemberChanges: Sendable {
     package func copies(_ rules: ElectionRules) -> Int {
         let holders = configuration.holders.count
         let copies = rules.copies(holders)
-        // Any node that the others may elect must have the write.
+        // While other nodes may still hold an election, a majority must store each write, so that any winner has it.
         return othersMayElect ? max(copies, holders / 2 + 1) : copies
     }
 
@@ -131,8 +131,8 @@ package struct MemberChanges: Sendable {
         return (member, try change(to: configuration.members.filter { $0.id != member.id } + [member], list.removed, facts))
     }
 
-    /// Whether an admitted node may be sent its ID now; otherwise it has to retry. A later master that does not have this list would assign
-    /// the same ID to the next new node.
+    /// Whether an admitted node may be sent its ID now; otherwise it has to retry. Until a majority stores the list, a later master could
+    /// assign the same ID to another new node.
     package func maySendID(to applicant: JoinRequest) -> Bool {
         reconfiguration == nil || applicant.wanted != nil || configuration.isMajority(installedBy)
     }
@@ -160,7 +160,7 @@ package struct MemberChanges: Sendable {
         return (member, try change(to: configuration.members.filter { $0.id != id }, list.removed + [gone], facts))
     }
 
-    /// Promotes a learner that has caught up to voter. If this returns a `count` action, perform it and call this method again.
+    /// Promotes a learner that has caught up to voter. If this returns a `requireCopies` action, perform it and call this method again.
     package mutating func promote(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> [Action] {
         guard let member = configuration.member(id), member.kind == .learner else { return [] }
         let voters = Set(configuration.holders + [id])
@@ -194,8 +194,8 @@ package struct MemberChanges: Sendable {
         return [.install(list), .spread]
     }
 
-    /// The earlier lists included a witness, which votes for no node that still has one of them. This must be persisted before the next
-    /// change.
+    /// Clears `othersMayElect` when the removal of a witness has left no earlier list able to elect a leader. The caller must persist the
+    /// flag before the next change.
     package mutating func oldListsCannotElect() { othersMayElect = false }
 
     /// A node has stored the list with this stamp.

@@ -17,8 +17,7 @@ package struct MemberList: Hashable, Sendable {
 
     package let configuration: Configuration
     package let removed: [Removed]
-    /// An operator forced a promotion without some members, which may have a master of their own. Stays set until all members have the
-    /// list.
+    /// A forced promotion excluded some members, which may have a master of their own. Stays set until all members have the list.
     package let isForced: Bool
 
     package init(_ configuration: Configuration, removed: [Removed] = [], isForced: Bool = false) {
@@ -37,8 +36,7 @@ package struct MemberList: Hashable, Sendable {
     /// Whether the list contains this exact node, with the same ID and the same data directory UUID.
     package func holds(_ member: Member) -> Bool { configuration.member(member.id)?.uuid == member.uuid }
 
-    /// Whether node `own` accepts a peer that claims to be node `id`. Rejects a peer that uses this node's ID, or a member's with another
-    /// UUID.
+    /// Rejects a peer that claims this node's own ID, a member's ID with another UUID, or an ID that a known list does not contain.
     package func hears(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
         id != own && configuration.member(id).map { $0.uuid == uuid } ?? !configuration.isKnown
     }

@@ -2,8 +2,8 @@ package import ClusterModel
 
 /// Changes the configuration under one leader, one voter at a time.
 ///
-/// Source: Schultz, Dardik and Tripakis, 2021. A configuration may be replaced once a majority of its voters stores it in the leader's
-/// epoch, and once it has committed everything that its predecessors may have committed.
+/// Source: Schultz, Dardik and Tripakis, 2021. A configuration may be replaced once a majority of its voters has stored it in the leader's
+/// epoch, and a quorum of its voters stores every log entry that earlier configurations may have committed.
 package struct Reconfiguration: Sendable {
     package enum Action: Equatable, Sendable {
         /// Persist the configuration on the leader before it is sent or takes effect.
@@ -36,7 +36,7 @@ package struct Reconfiguration: Sendable {
     /// The nodes that are known to have stored `configuration`.
     package private(set) var holders: Set<NodeID> = []
 
-    /// Starts a new leader's epoch with the same members under a new stamp.
+    /// Starts a new leader's epoch by reissuing the same members under a new `ConfigurationStamp`.
     ///
     /// - Parameter marker: The epoch's first entry, which is currently the last entry of the log.
     package static func begun(own: NodeID, epoch: Epoch, marker: Position, configuration: Configuration) -> (Reconfiguration, [Action]) {
@@ -56,7 +56,6 @@ package struct Reconfiguration: Sendable {
         if stamp == configuration.stamp { holders.insert(node) }
     }
 
-    /// Returns the reason that the next change must wait, or nil if it can proceed.
     package func refusal(_ quorum: QuorumTracker) -> Refusal? {
         guard configuration.isMajority(holders) else { return .notInstalled }
         guard quorum.hasCommittedEpoch else { return .epochNotCommitted }
@@ -81,14 +80,13 @@ package struct Reconfiguration: Sendable {
         return begin(next, logEnd: logEnd)
     }
 
-    /// Whether the members are unchanged except for their addresses.
     private func isMove(to members: [Member]) -> Bool {
         members.count == configuration.members.count
             && members.allSatisfy { new in configuration.member(new.id).map { $0.uuid == new.uuid && $0.kind == new.kind } ?? false }
     }
 
-    /// A witness is added once all data nodes vote, and removed only if the rest can do without it. In between, the voting data nodes are
-    /// fixed.
+    /// A witness is added only after all data nodes vote, and removed only if failover is safe without it. While there is a witness, the
+    /// voting data nodes cannot change.
     private func check(witnessOf next: Configuration, copies: Int) throws(Refusal) {
         switch (configuration.witness, next.witness) {
         case (nil, nil): return

@@ -11,14 +11,13 @@ package final class BinlogFileCursor: @unchecked Sendable {
 
     private let directory: String
     private let end: Position
-    /// The remaining files, or nil before the first read.
+    /// Nil before the first read.
     private var paths: ArraySlice<String>?
     private var reader: BinlogFileReader?
     private var groups = GroupTracker()
     private var isSkipping = false
     /// The last complete transaction read.
     private var last: Position
-    /// The bytes read but not yet returned.
     private var rest: ArraySlice<UInt8> = []
 
     package init(_ directory: String, after position: Position, upTo end: Position) {
@@ -27,7 +26,7 @@ package final class BinlogFileCursor: @unchecked Sendable {
         last = position
     }
 
-    /// Returns the files starting with the last one that begins at or before the position.
+    /// Returns the files starting with the last one that begins at or before `lastTransaction`.
     private func found() throws(JournalProblem) -> ArraySlice<String> {
         let all = try BinlogFiles(directory).paths
         for index in all.indices.reversed() where try BinlogFiles.historyBefore(all[index]).end <= last { return all[index...] }

@@ -55,7 +55,7 @@ package struct BinlogFileReader: ~Copyable {
     /// The file offset of the next event.
     private var offset: Int
     private var buffer: [UInt8] = []
-    /// The buffer offset of the next event.
+    /// The offset of the next event in `buffer`.
     private var at = 0
 
     /// Reads from the event at `offset` (by default the first) to the event that ends at `end` (by default the end of the file).

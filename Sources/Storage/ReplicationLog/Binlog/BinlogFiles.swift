@@ -44,7 +44,6 @@ package struct BinlogFiles {
         guard descriptor >= 0, fsync(descriptor) == 0 else { throw .system(path, SystemError("fsync")) }
     }
 
-    /// Returns the format description of the newest file.
     package func newestFormat() throws(JournalProblem) -> FormatDescription {
         var reader = try BinlogFileReader(paths[paths.count - 1])
         guard let event = try reader.next() else { throw .noStateAtHead(file: reader.path) }
@@ -87,7 +86,7 @@ package struct BinlogFiles {
             }
         } catch {
             guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.isTear else { throw error }
-            // No valid event follows a torn tail, so finding one means corruption.
+            // A torn write is never followed by a valid event, so a valid event after the error means corruption.
             if !mayHaveHoles, try BinlogFileReader.firstValidEvent(in: path, from: Int(fault.offset)) != nil { throw error }
         }
     }

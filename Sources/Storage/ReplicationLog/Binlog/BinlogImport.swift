@@ -4,15 +4,14 @@ import Consensus
 
 /// Builds a journal from a former master's binlog, starting at its crash recovery checkpoint.
 ///
-/// The database is down, cleanly or not. Its committed transactions are in its tables, and recovery will commit or roll back each later
-/// one. The journal holds them all, so it can be truncated and applied like any slave's. An interrupted import is repeated from the start.
+/// The database must be down. Transactions before the checkpoint are in its tables, and recovery will commit or roll back each later one.
+/// The journal holds the later ones, so it can be truncated and applied like any slave's. An interrupted import is repeated from the start.
 package struct BinlogImport {
     package struct Outcome: Equatable, Sendable {
         /// The position before the first transaction.
         package let start: Position
         package let end: Position
         package let transactions: Int
-        /// The total size of the transactions' events.
         package let bytes: Int
     }
 
@@ -27,10 +26,9 @@ package struct BinlogImport {
     private var gathered: [UInt8] = []
     private var wholeBytes = 0
     private var through: GTID?
-    /// The bytes of the open transaction seen so far.
     private var openBytes = 0
 
-    /// - Parameter mayHaveHoles: whether the machine went down after the binlog was written.
+    /// - Parameter mayHaveHoles: Whether the machine went down after the binlog was written, so that unsynced blocks may be missing.
     package static func run(from directory: String, into files: JournalFiles, mayHaveHoles: Bool = false) throws(JournalProblem) -> Outcome {
         let binlog = try BinlogFiles(directory, mayHaveHoles: mayHaveHoles)
         let paths = try binlog.sinceCheckpoint()
@@ -82,7 +80,7 @@ package struct BinlogImport {
         }
     }
 
-    /// Tracks the event. If it interrupts a transaction, drops that transaction and tracks the event again.
+    /// If the event interrupts a transaction, drops that transaction and classifies the event again.
     private mutating func step(_ event: BinlogFileReader.Event) throws(JournalProblem) -> EventStep {
         do throws(JournalProblem) {
             return try event.step(&groups)

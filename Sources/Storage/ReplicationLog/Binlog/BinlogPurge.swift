@@ -6,7 +6,7 @@ import MariaDBConnector
 import NodeConfig
 import NodeLogging
 
-/// Removes the oldest binlog files of a private database: those that are unpinned and old enough, and more if the binlog is too large.
+/// Removes the oldest binlog files of a database that the node manages, once they are old enough and not retained, or the binlog is too large.
 @LoopActor package final class BinlogPurge {
     private typealias File = BinlogAdmin.File
 

@@ -9,8 +9,8 @@ package import SystemIO
 
 /// Tails the local database's binlog file for transactions that are written but not yet synced.
 ///
-/// The database sends a transaction only after syncing it. Reading it here ships it to the slaves earlier, so all nodes fsync in parallel.
-/// A transaction read here is not durable, and does not count as this node's copy until the database sends it.
+/// The database streams a transaction only after syncing it. Reading the file ships it to the slaves earlier, so all nodes fsync in parallel.
+/// A transaction read from the file is not durable, and does not count as this node's copy until the database streams it.
 @LoopActor package final class BinlogTail: Watcher {
     /// The read-ahead limit beyond what the database has sent. Larger transactions come from the database.
     private static let aheadBytesMax = 256 << 10
@@ -45,8 +45,7 @@ package import SystemIO
         }
     }
 
-    /// Records that the database has sent everything up to `place`. If `isAll`, nothing later was read here, so reading continues from
-    /// there.
+    /// Records that the database has sent everything up to `place`. `isAll` means that nothing later was read ahead, so reading resumes there.
     package func sent(upTo place: BinlogCoordinates, isAll: Bool) {
         if place.file == file, sent < place.offset { (sent, isFull) = (place.offset, false) }
         guard isAll, !isClosed else { return }
@@ -54,7 +53,7 @@ package import SystemIO
         (offset, sent, isFull) = (place.offset, place.offset, false)
     }
 
-    /// Closes the file. Nothing more is read until `sent(upTo:isAll:)` sets a new position.
+    /// Nothing more is read until `sent(upTo:isAll:)` sets a new position.
     package func leave() {
         if fileWatch >= 0 { inotify_rm_watch(notify, fileWatch) }
         if descriptor >= 0 { Glibc.close(descriptor) }
@@ -86,7 +85,7 @@ package import SystemIO
                 offset += UInt64(whole.end)
                 isFull = whole.end == 0 && count == room
             } catch {
-                // The file is encrypted or in a format that only the database reads. That holds to its end, so skip the rest of it.
+                // The file is encrypted or in a format that only the database reads. Stop reading ahead until the next file.
                 let file = file
                 leave()
                 self.file = file
@@ -95,7 +94,7 @@ package import SystemIO
     }
 
     package func became(_ ready: Readiness) {
-        // Discard the inotify events, because only one file is watched.
+        // Drain the inotify events unparsed: only one file is watched, so they all mean the same.
         withUnsafeTemporaryAllocation(byteCount: 4096, alignment: 16) { _ = Glibc.read(notify, $0.baseAddress, $0.count) }
         if !isClosed { grew() }
     }

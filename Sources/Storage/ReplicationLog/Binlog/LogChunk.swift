@@ -3,7 +3,6 @@ package import ClusterModel
 /// The result of one log read: event bytes that fit in a frame, and the last transaction they complete, if the reader knows it.
 package struct LogChunk: Sendable {
     package let events: [UInt8]
-    /// Whether the piece starts in the middle of an event.
     package let isMore: Bool
     package let last: Position?
 

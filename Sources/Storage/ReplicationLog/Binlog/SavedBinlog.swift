@@ -5,7 +5,7 @@ import SystemIO
 
 /// Preserves the binlog of a database that is about to be replaced. It may hold transactions that only this node had.
 package enum SavedBinlog {
-    /// The number of saved binlogs is small because each may be a complete binlog.
+    /// Few are kept, because each may be as large as a complete binlog.
     private static let keptMax = 3
 
     /// Hard-links the binlog files into the subdirectory `name` of `directory` and returns its path. The database must be down.

@@ -10,11 +10,11 @@ package import Replication
 @LoopActor package final class Journal: TurnEndWork {
     private static let queue = DispatchQueue(label: "ddbnode.journal")
     private static let markQueue = DispatchQueue(label: "ddbnode.journal-mark")
-    /// Whether the master's commits wait for this journal. If so, each batch is synced immediately.
+    /// Set while the master's commits wait for this journal.
     package var isAwaited = false
     /// The sync interval of an asynchronous slave. No commit waits for it, and the disk is often shared.
     private static let syncEveryMs = 100
-    /// The sync interval of the mark, which bounds how stale it can be after a machine crash. No commit waits for it.
+    /// Bounds how stale the `JournalMark` can be after a machine crash. No commit waits for this sync.
     private static let syncMarkEveryMs = 1000
 
     private let loop: EventLoop
@@ -111,7 +111,7 @@ package import Replication
     package func turnEnded() {
         guard isWriting else { return }
         let (commands, write, files) = (pending, takePending(), files)
-        // A job queued in this turn would report its older state after this write's, so write synchronously only if there is none.
+        // Write synchronously only if no job is queued. A queued job would later overwrite this write's state with an older one.
         guard jobs == 0, Self.queue.sync(execute: { files.isShort(commands) }) else { return onQueue(write) { [self] in wrote($0) } }
         wrote(Self.queue.sync { write(files) })
     }
@@ -146,7 +146,6 @@ package import Replication
         }
     }
 
-    /// Marks the acknowledged position as unknown.
     package func forgetPromise(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         alone { files throws(JournalProblem) in
             try files.forgetPromise()
@@ -169,7 +168,7 @@ package import Replication
 
     private func wrote(_ written: Written) {
         isWriting = false
-        // A sync that failed in the meantime has already reset the count.
+        // A sync that failed in the meantime may have reset `pendingBytes` to 0 already.
         pendingBytes = max(0, pendingBytes - written.bytes)
         if let took = written.syncNs {
             pace.synced(in: took)
@@ -214,7 +213,7 @@ package import Replication
         isSyncingMark = true
         loop.after(milliseconds: Self.syncMarkEveryMs) { [self] in
             let files = files
-            // Later acknowledgements schedule the next sync.
+            // Clear the flag before syncing, so that a later acknowledgement schedules another sync.
             isSyncingMark = false
             Self.markQueue.async {
                 do throws(JournalProblem) { try files.syncMark() } catch {
@@ -253,14 +252,13 @@ package import Replication
     /// Durably truncates the journal after `position`, which must be one of its transactions or its start. The removed part is first saved
     /// as a binlog file at `path`, or under a similar name if that exists. The newest ten `.binlog` files in that directory are kept.
     ///
-    /// No link may write until this completes, or continue its earlier stream: an open transaction is dropped.
+    /// An incomplete transaction is dropped, so no replication link may write until this completes, or continue its earlier stream afterwards.
     package func cut(to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void)
     {
         alone({ files throws(JournalProblem) in try files.cut(to: position, savingTo: path) }, done: done)
     }
 
-    /// Replaces the journal with the binlog of a former master's stopped database, from its recovery checkpoint on. Repeat the import after
-    /// an error or a crash.
+    /// Replaces the journal with a former master's binlog from its recovery checkpoint on. Repeat the import after an error or a crash.
     package func importBinlog(
         from databaseDirectory: String, mayHaveHoles: Bool = false,
         done: @escaping @LoopActor @Sendable (Result<BinlogImport.Outcome, JournalProblem>) -> Void
@@ -268,7 +266,7 @@ package import Replication
         alone({ files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
     }
 
-    /// Rescans and repairs all files as `open` does, and updates `findings`. No link may continue its earlier stream.
+    /// Rescans and repairs all files as `open` does, and updates `findings`. Replication must restart its stream afterwards.
     package func rescan(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
         alone { files throws(JournalProblem) in
             try files.rescan()

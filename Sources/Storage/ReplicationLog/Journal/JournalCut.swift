@@ -9,7 +9,6 @@ package struct JournalCut: Equatable, Sendable {
     /// Nil if nothing followed the truncation point.
     package var first: GTID?
     package var last: GTID?
-    /// The total size of the transactions' events.
     package var bytes = 0
     /// The file that now holds the transactions, or nil if none were truncated or saving was not requested.
     package var savedTo: String?
@@ -31,8 +30,8 @@ extension JournalFiles {
         guard position != state.written else { return JournalCut() }
         let place = try place(of: position)
         let cut = try save(place, after: position, path)
-        // Lower the mark first: a mark that is too low is harmless, but one beyond the new end would indicate data loss. If data was
-        // already lost, keep the mark, because it is unknown whether the lost part is being truncated.
+        // Lower the acknowledged position first: a value that is too low is harmless, but one beyond the new end would look like data loss.
+        // If data was already lost, keep the value, because it is unknown whether the truncation covers the lost part.
         if case .upTo(let promised) = state.promise, LogEnd(promised) <= LogEnd(state.written) { try promise(only: position) }
         do throws(JournalProblem) { try cutFiles(place.segment.number, to: position, bytes: place.bytes, place.format) } catch {
             try noteDurable()
@@ -44,7 +43,7 @@ extension JournalFiles {
     private func place(of position: Position) throws(JournalProblem) -> Place {
         let notHeld = JournalProblem.notHeld(position, after: index.first ?? state.written, last: state.written)
         guard let segment = index.segments.last(where: { $0.after <= position }) else { throw notHeld }
-        // The same sequence number with a different writer is a different transaction.
+        // Compare whole positions: the same sequence number with a different writer is a different transaction.
         let isAtHead = segment.after == position
         var reader = try BinlogFileReader(Self.path(directory, segment), upTo: segment.bytes)
         var groups = GroupTracker()

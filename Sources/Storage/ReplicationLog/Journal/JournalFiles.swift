@@ -42,7 +42,7 @@ package final class JournalFiles: @unchecked Sendable {
     /// The number of most recent writers listed in a file header. The scanner cannot hold a larger header.
     static let headWritersMax = 2000
     private static let aheadBytes = 1 << 20
-    /// The most bytes that a sync may write and still count as short.
+    /// The most bytes that a sync may write and still run on the event loop.
     private static let shortBytesMax = 256 << 10
     /// Writeback starts after this many bytes of a large transaction, so that the final sync is shorter.
     private static let earlyBytes = 8 << 20
@@ -55,18 +55,17 @@ package final class JournalFiles: @unchecked Sendable {
     package private(set) var index: JournalIndex
     private var descriptor: Int32 = -1
     private var format: FormatDescription?
-    /// The size of the newest file, and the offset at which its last complete transaction ends.
+    /// The size of the data in the newest file, and the offset at which its last complete transaction ends.
     private var size = 0
     private var wholeSize = 0
-    /// The preallocated length of the newest file, zero-filled after `size`. A sync that does not extend the file takes about half the
-    /// time.
+    /// The newest file is zero-filled from `writeOffset` to this size. A sync that does not extend the file takes about half the time.
     private var reach = 0
     private var last: Position
     private var durableSize = 0
     /// The offset up to which early writeback of an incomplete transaction was started.
     private var earlySize = 0
     private var durableLast: Position
-    /// The writer history, which ends at `last`.
+    /// The writer history, which ends at `lastTransaction`.
     package private(set) var history: LogHistory
     private var isNew: Bool
     package private(set) var failures = 0
@@ -107,7 +106,7 @@ package final class JournalFiles: @unchecked Sendable {
         return (files, files.index)
     }
 
-    /// Rescans and repairs the files as `open` does, keeping the same mark.
+    /// Rescans and repairs the files as `open` does, keeping the same `JournalMark`.
     package func rescan() throws(JournalProblem) {
         try finishWriting()
         var opening = JournalRecovery(directory, mark)
@@ -132,7 +131,7 @@ package final class JournalFiles: @unchecked Sendable {
     private func beginMark(_ opening: JournalRecovery) throws(JournalProblem) {
         switch mark.found {
         case .sound: try mark.note(last)
-        // An earlier version kept no mark. It acknowledged what is in the journal, unless some of that is lost.
+        // Earlier releases wrote no mark file. They acknowledged exactly what is in the journal, unless damage has removed some of it.
         case .none: try mark.begin(opening.hasDamage ? .unknown : .upTo(last))
         case .missing, .damaged: try mark.begin(.unknown)
         }
@@ -176,8 +175,8 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Writing
 
-    /// Runs the commands. After an error the journal is rolled back to its durable end. `failures` is the number of failures that the
-    /// caller has seen. Commands issued before it saw the latest one depend on lost data and are skipped.
+    /// Runs the commands. After an error the journal is rolled back to its durable end. `failures` is the last `failureCount` that the
+    /// caller saw. If it is out of date, the commands depend on rolled-back data and are skipped.
     ///
     /// `isAwaited` is true if each write will be synced immediately.
     package func write(_ commands: [JournalCommand], failures known: Int = 0, isAwaited: Bool = false) -> JournalProblem? {
@@ -185,7 +184,6 @@ package final class JournalFiles: @unchecked Sendable {
         return orRollBack { () throws(JournalProblem) in for command in commands { try perform(command, isAwaited: isAwaited) } }
     }
 
-    /// Whether a complete transaction is waiting to be synced.
     var isBehind: Bool { descriptor >= 0 && durableSize < wholeSize }
 
     /// Whether these commands fit in the newest file and leave little for the following sync to write.
@@ -318,7 +316,7 @@ package final class JournalFiles: @unchecked Sendable {
     /// `position`, it is ignored and nothing older than `position` is known.
     package func startOver(after position: Position, history before: LogHistory? = nil) throws(JournalProblem) {
         let known = before.flatMap { $0.end == position ? $0 : nil } ?? LogHistory(state: position.gtid.map { [$0] } ?? [])
-        // Write the start file first: it is ignored while any segment exists, and required once none does.
+        // Write the `JournalStart` file first: it is ignored while any segment exists, and required once none does.
         try JournalStart.write(directory, Array(known.state.suffix(Self.headWritersMax)))
         try orSettle { () throws(JournalProblem) in try removeFiles(keeping: 0) }
         index = .empty
@@ -333,17 +331,16 @@ package final class JournalFiles: @unchecked Sendable {
 
     // MARK: Acknowledged position
 
-    /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer counts this node's
-    /// copy.
+    /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer counts this copy.
     package func promise(only position: Position) throws(JournalProblem) { try mark.set(.upTo(position)) }
 
-    /// Durably marks the acknowledged position as unknown.
+    /// The change is durable on return.
     package func forgetPromise() throws(JournalProblem) { try mark.set(.unknown) }
 
     /// Raises the acknowledged position to the durable end again.
     func noteDurable() throws(JournalProblem) { try mark.note(state.durable) }
 
-    /// Fsyncs the mark. May be called from another thread.
+    /// May be called from another thread.
     func syncMark() throws(JournalProblem) { try mark.sync() }
 
     // MARK: Truncating
@@ -354,8 +351,7 @@ package final class JournalFiles: @unchecked Sendable {
         try perform(.dropOpenGroup)
     }
 
-    /// Truncates the journal at `position`, which ends at offset `bytes` of file `number`. The data must be durable, with no open
-    /// transaction.
+    /// Truncates the journal at `position`, which ends at offset `bytes` of file `number`. Call `finishWriting` first.
     func cutFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?) throws(JournalProblem) {
         guard let at = index.segments.firstIndex(where: { $0.number == number }) else { preconditionFailure("a cut is in one of the files") }
         try orSettle { () throws(JournalProblem) in

@@ -50,10 +50,8 @@ package final class JournalMark: @unchecked Sendable {
     package let path: String
     package let found: Found
     package private(set) var promise: Promise
-    /// Whether the file holds a valid record.
     private(set) var isBegun: Bool
-    /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, but never
-    /// newer.
+    /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, never newer.
     let isFromEarlierBoot: Bool
     private let start: String
     private let descriptor: Int32
@@ -114,8 +112,7 @@ package final class JournalMark: @unchecked Sendable {
 
     // MARK: Updating
 
-    /// Records that the journal is durable up to `position`. Call before acknowledging it. A higher mark is kept until the journal reaches
-    /// it again.
+    /// Records that the journal is durable up to `position`. Call this before acknowledging the position. Never lowers the mark.
     package func note(_ position: Position) throws(JournalProblem) {
         guard case .upTo(let old) = promise, old != position, LogEnd(old) <= LogEnd(position) else { return }
         try write(.upTo(position))

@@ -42,7 +42,7 @@ package final class JournalReader: @unchecked Sendable {
     private var descriptor: Int32 = -1
     private var offset = 0
     private var isSkipping = true
-    /// The next transaction's sequence number, if it was beyond the read limit.
+    /// The sequence number of the transaction at which the last read stopped because of its limit.
     private var heldAt: UInt64?
     private var buffer: [UInt8] = []
     /// The state of a partly read event that is larger than a chunk.
@@ -174,8 +174,8 @@ package final class JournalReader: @unchecked Sendable {
         underWay = (EventChecksumVerifier(eventBytes: header.eventBytes), packets)
     }
 
-    /// Forwards the buffered part of the current large event and returns its length. The last piece is forwarded only if the checksum is
-    /// correct, and the database discards an incomplete event.
+    /// Forwards the buffered part of the current large event and returns its length. If the checksum is wrong, the last piece is withheld, so
+    /// that the database discards the incomplete event.
     private func goOn(_ out: inout [UInt8]) throws(JournalReadProblem) -> Int {
         guard var (sum, packets) = underWay else { return 0 }
         let piece = buffer.prefix(sum.left)

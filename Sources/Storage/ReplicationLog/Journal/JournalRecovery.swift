@@ -34,7 +34,7 @@ package struct JournalFinding: Equatable, Sendable, CustomStringConvertible {
 /// Scans and repairs a journal's files. A torn tail is truncated. Everything after damage is moved aside, so that the node can fetch it
 /// again from another node. `JournalMark` shows whether acknowledged data is missing afterwards.
 package struct JournalRecovery {
-    /// The number of most recent directories of damaged files to keep.
+    /// Only the most recent directories of damaged files are kept.
     static let keptMax = 3
 
     package let directory: String
@@ -114,8 +114,7 @@ package struct JournalRecovery {
 
     private mutating func add(_ scanned: ScannedSegment) {
         let found = scanned.summary
-        // A header written by an earlier version may list fewer writers than the preceding files, and never more than a later version's
-        // header.
+        // Files written by earlier releases may list too few writers in their header, so use the header only if it lists more than are known.
         let head = LogHistory(state: found.initialGTIDState ?? [])
         if segments.isEmpty || head.runs.count > history.runs.count { history = head }
         for gtid in found.runs where gtid.domain == 0 && gtid.sequence > history.end.sequence { history.append(gtid) }
@@ -142,8 +141,8 @@ package struct JournalRecovery {
 
     // MARK: Damage
 
-    /// Moves the damaged file and all later ones aside, newest first, so that the damage is found again after a crash in between. If
-    /// `keeping`, the valid part before the damage stays in the journal.
+    /// Moves the damaged file and all later ones aside, newest first, so that recovery finds the damage again if it crashes midway. If
+    /// `keeping` is true, the valid part before the damage stays in the journal.
     private mutating func damaged(
         _ scanned: ScannedSegment, keeping: Bool, at offset: Int, _ why: String, _ behind: ArraySlice<UInt32>
     ) throws(JournalProblem) -> Bool {

@@ -1,6 +1,6 @@
 /// Tracks whether fsync is fast enough to run on the event loop, that is, cheaper than a round trip to another thread.
 ///
-/// One slow sync disables this, so a slow or hung disk blocks the loop only once. A run of fast syncs enables it again.
+/// One slow sync clears `isFast`, so a slow or hung disk blocks the loop only once. A run of fast syncs sets it again.
 package struct SyncLatencyTracker: Sendable {
     /// The longest that a sync may block the loop.
     static let fastNs: UInt64 = 1_000_000

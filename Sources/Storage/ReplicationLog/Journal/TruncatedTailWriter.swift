@@ -73,7 +73,7 @@ package final class TruncatedTailWriter {
         return free
     }
 
-    /// Returns an unused path. A truncation repeated after a crash has less to save, and must not overwrite the first file.
+    /// A truncation that is repeated after a crash has less to save, and must not overwrite the first file.
     private func freePath() -> String {
         let stem = path.hasSuffix(".binlog") ? String(path.dropLast(7)) : path
         let suffix = String(path.dropFirst(stem.count))

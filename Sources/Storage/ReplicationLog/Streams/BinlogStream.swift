@@ -14,11 +14,11 @@ import SystemIO
 @LoopActor package final class BinlogStream: TurnEndWork {
     /// The consumer's callbacks and options.
     package struct Reader {
-        /// Consumes a frame. Returning false pauses the stream until `resume()`.
+        /// Returning false pauses the stream until `resume()`.
         package let take: @LoopActor (_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool
         /// Called after each complete transaction. Returning true ends the stream there.
         package var isEnough: @LoopActor (Position) -> Bool = { _ in false }
-        /// Whether commits wait for `release(upTo:)`.
+        /// Whether commits wait for `releaseCommits(upTo:)`.
         package var holdsCommits = false
         /// Returns whether to deliver transactions before the database has synced them.
         package var readsAhead: @LoopActor () -> Bool = { false }
@@ -26,7 +26,6 @@ import SystemIO
         package var synced: @LoopActor (Position) -> Void = { _ in }
         /// Called when the database skipped sequence numbers before a waiting commit. No other node accepts that transaction.
         package var skipped: @LoopActor (String) -> Void = { _ in }
-        /// Returns whether the database is configured, so that reading may begin.
         package var mayBegin: @LoopActor () -> Bool = { true }
         /// Called when the master's binlog lacks the next transaction or cannot be shipped.
         package let gone: @LoopActor (String) -> Void
@@ -54,10 +53,10 @@ import SystemIO
     private var reader: Reader?
     private var binlog: BinlogReader?
     private var groups = GroupTracker()
-    /// The handling of the remaining pieces of a large event.
+    /// What to do with the remaining pieces of a large event.
     private var rest: Rest?
     private var places = PendingSemiSyncAcks()
-    /// The position up to which commits have been released.
+    /// Commits up to this position have been allowed to complete.
     private var released = Position.start
     private var batch = EventsFrameBuilder()
     private var isFlushAsked = false
@@ -73,13 +72,11 @@ import SystemIO
     package private(set) var last: Position
     private var tail: BinlogTail?
     private var mayReadAhead = true
-    /// The last complete transaction that the database sent, and has therefore synced, and the last such position reported to the consumer.
+    /// The last transaction that the database sent, and has therefore synced, and the last such position reported to the consumer.
     private var (synced, told) = (Position.start, Position.start)
-    /// The newest format description event.
     package private(set) var format: [UInt8] = []
 
-    /// `serverID` must differ from that of every other binlog reader. `gathers` enables batching under load, for a consumer that is caught
-    /// up.
+    /// `serverID` must differ from that of every other binlog reader. `gathers` enables batching under load, for a caught-up consumer.
     package init(_ owner: ReplicationLog, after position: Position, serverID: UInt32, gathers: Bool, _ reader: Reader) {
         self.owner = owner
         self.serverID = serverID
@@ -97,7 +94,7 @@ import SystemIO
         places.reset()
         tail?.leave()
         mayGoOn = true
-        // The database requests an acknowledgement for a waiting commit again only if the new reader reads that commit again.
+        // Restart before any commits that still wait: the database requests their acks again only if the new reader rereads them.
         start = reader.holdsCommits ? min(last, max(released, first)) : last
         binlog = BinlogReader(
             owner.loop, target, after: start, serverID: serverID, name: "ddbnode-feed-\(serverID)", semiSync: reader.holdsCommits
@@ -120,8 +117,7 @@ import SystemIO
         do throws(BinlogError) {
             return try judge(event, wantsAck)
         } catch .groupInterrupted {
-            // The database crashed while writing that transaction, and recovery started a new file. The slave drops the partial
-            // transaction.
+            // The database crashed while writing the previous transaction, which the slave drops. Process this event again.
             do throws(BinlogError) { return try judge(event, wantsAck) } catch { return refuse(error) }
         } catch {
             return refuse(error)
@@ -162,7 +158,7 @@ import SystemIO
         return end(ends, piece, isMore: true, wantsAck)
     }
 
-    /// Completes the transaction with these bytes.
+    /// `bytes` are the last bytes of the transaction.
     private func end(_ gtid: GTID, _ bytes: UnsafeRawBufferPointer, isMore: Bool = false, _ wantsAck: Bool) -> Bool {
         last = Position(gtid)
         isSynced(last)
@@ -175,12 +171,12 @@ import SystemIO
         return false
     }
 
-    /// Checks for a GTID gap. Sequence numbers are consecutive unless the database was told to skip some, which are then in no binlog.
+    /// Sequence numbers are consecutive unless the database was told to skip some. The skipped ones are then in no binlog.
     private func follow(_ gtid: GTID) throws(BinlogError) {
-        // The slaves report transactions of other domains themselves.
+        // Transactions of other GTID domains are passed on. The slaves reject and report them.
         guard gtid.domain == 0, !last.isFollowed(by: gtid) else { return }
         let gap = BinlogError.gap(gtid, after: last)
-        // Commits depend on this stream, so it continues. The slaves reject the transaction and learn of the gap from their own streams.
+        // If commits wait for this stream, it must keep running. The slaves detect the gap themselves and reject the transaction.
         guard reader?.holdsCommits ?? false else { throw gap }
         owner.log.error("the binlog has a GTID gap, which no slave accepts", ["why": gap.description])
         reader?.skipped(gap.description)
@@ -221,7 +217,6 @@ import SystemIO
         }
     }
 
-    /// Whether a transaction is only partly read.
     private var isWithin: Bool {
         if case .shipped? = rest { return true }
         return groups.openGroup.map { $0.sequence > last.sequence } ?? false
@@ -237,7 +232,7 @@ import SystemIO
         }
     }
 
-    /// Records that the database's commit of this transaction waits for an acknowledgement.
+    /// Records that the database's commit of this transaction waits for a semi-sync ack.
     private func waits(_ position: Position) {
         places.waits(position)
         if position <= released { release(upTo: released) }
@@ -306,7 +301,7 @@ import SystemIO
         }
     }
 
-    /// Resumes the stream after `take` returned false.
+    /// Resumes the stream after `consumeFrame` returned false.
     package func resume() {
         mayGoOn = true
         goOn()

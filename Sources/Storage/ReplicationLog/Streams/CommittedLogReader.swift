@@ -9,14 +9,14 @@ import MariaDBConnector
     /// Receives one event of a transaction, valid only during the call. Returning false pauses the reader until `resume`.
     package typealias Consumer = @LoopActor (_ transaction: GTID, _ event: UnsafeRawBufferPointer, _ isLast: Bool) -> Bool
 
-    /// A wait for a commit is renewed at this interval.
+    /// The timeout of one wait for a commit. The reader then waits again.
     private static let waitMs = 10_000
 
     /// The last transaction that was delivered completely. After a failure, a new reader continues from here.
     package private(set) var position: Position
     private let loop: EventLoop
     private let applied: AppliedPosition
-    /// Changes when the database may have rolled back transactions that this reader has buffered.
+    /// The value of `AppliedPosition.term` at the start. If that changes, the database may have rolled back buffered transactions.
     private let term: Int
     private let consume: Consumer
     private var failed: (@LoopActor (String) -> Void)?
@@ -71,13 +71,13 @@ import MariaDBConnector
         }
     }
 
-    /// A master's binlog has a transaction before a quorum does.
+    /// Delays a transaction until it is committed, because a master's binlog contains it before a quorum stores it.
     private func awaitCommit(of gtid: GTID, firstEvent: [UInt8]) {
         let pending = applied.wait(for: Position(gtid), milliseconds: Self.waitMs, on: loop) { [self] isCommitted in
             wait = nil
             guard applied.term == term else { return fail("this node is no longer master") }
             guard isCommitted else { return awaitCommit(of: gtid, firstEvent: firstEvent) }
-            // The reader must have paused before it can resume.
+            // Resume in a later loop turn, because the binlog reader may not have paused yet.
             if firstEvent.withUnsafeBytes({ consume(gtid, $0, false) }) { loop.after(milliseconds: 0) { [self] in resume() } }
         }
         if pending != nil { wait = pending }

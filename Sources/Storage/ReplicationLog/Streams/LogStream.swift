@@ -5,7 +5,7 @@ import Replication
 
 /// A log read from a given position and encoded as link frames.
 @LoopActor package protocol LogStream: AnyObject {
-    /// Resumes the stream after `take` returned false.
+    /// Resumes the stream after the consumer paused it by returning false.
     func resume()
     func close()
 }
@@ -20,7 +20,7 @@ extension BinlogStream: LogStream {}
     private let loop: EventLoop
     /// Returns the next read operation, or nil if there is nothing to read for now.
     private let next: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?
-    /// Consumes a frame. Returning false pauses the stream until `resume()`.
+    /// Returning false pauses the stream until `resume()`.
     private let take: @LoopActor (_ frame: [UInt8], _ last: Position?) -> Bool
     private let failed: @LoopActor (String) -> Void
     private var isReading = false
@@ -77,7 +77,7 @@ extension BinlogStream: LogStream {}
 }
 
 extension FileStream {
-    /// Streams the journal after `position`. A new master ships this before its database has applied it.
+    /// Streams the journal after `position`. A new master ships its journal before its database has applied it.
     package static func ofJournal(
         _ loop: EventLoop, _ journal: Journal, after position: Position, take: @escaping @LoopActor ([UInt8]) -> Bool,
         failed: @escaping @LoopActor (String) -> Void
