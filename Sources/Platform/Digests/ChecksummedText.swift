@@ -3,12 +3,11 @@
 ///     checked 57 1a2b3c4d
 ///     uuid=…
 ///
-/// Files from earlier versions have no header. A file with a corrupt header cannot be mistaken for one of those, provided that the file's
-/// own format allows no similar line.
+/// The header is optional, so a file in which the word `checked` is corrupt is read as having no header. The file's own parser must
+/// then reject that first line.
 package enum ChecksummedText {
     private static let word = "checked "
 
-    /// The reason that a text failed verification.
     package enum Damage: Error, Equatable, CustomStringConvertible {
         case badLine
         case length(Int, expected: Int)
@@ -23,7 +22,6 @@ package enum ChecksummedText {
         }
     }
 
-    /// Returns the text with its header line.
     package static func checked(_ text: String) -> String { "\(word)\(text.utf8.count) \(checksum(text))\n\(text)" }
 
     /// CRC-32 as eight hexadecimal digits.
@@ -33,7 +31,7 @@ package enum ChecksummedText {
         return Digests.hex((0..<4).reversed().map { UInt8(truncatingIfNeeded: sum >> ($0 * 8)) })
     }
 
-    /// Verifies the text and returns it without the header. Returns nil if there is no header, as in a file from an earlier version.
+    /// Verifies the length and checksum, and returns the text without the header. Returns nil if there is no header.
     package static func text(of bytes: [UInt8]) throws(Damage) -> String? {
         guard bytes.starts(with: word.utf8) else { return nil }
         guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else { throw .badLine }
@@ -42,7 +40,7 @@ package enum ChecksummedText {
         let rest = bytes[(end + 1)...]
         guard rest.count == count else { throw .length(rest.count, expected: count) }
         let text = String(decoding: rest, as: UTF8.self)
-        // The checksum covers the decoded text, so invalid UTF-8, which decoding replaces, also fails.
+        // The checksum is computed after decoding, which replaces invalid UTF-8. Invalid UTF-8 therefore causes a checksum mismatch.
         guard checksum(text) == fields[2] else { throw .checksum }
         return text
     }

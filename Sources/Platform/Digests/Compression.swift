@@ -2,7 +2,7 @@ import CZlib
 
 /// Compresses and decompresses whole byte arrays with zlib.
 package enum Compression {
-    /// zlib's maximum compression ratio. A larger claimed size is invalid.
+    /// zlib's maximum compression ratio. An uncompressed size that implies a higher ratio is invalid.
     private static let ratioMax = 1032
 
     /// Compresses at zlib's fastest level. Returns nil if that would save nothing.

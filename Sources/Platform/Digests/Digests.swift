@@ -54,7 +54,6 @@ package enum Digests {
         return digest
     }
 
-    /// Compares in constant time.
     package static func equal(_ a: [UInt8], _ b: [UInt8]) -> Bool {
         a.count == b.count && CRYPTO_memcmp(a, b, a.count) == 0
     }

@@ -5,7 +5,7 @@ package import SystemIO
 /// A connected stream socket on an event loop, with buffered writes, back-pressure and pausable reads.
 ///
 /// Writes are batched until the end of the loop iteration and sent with one system call. The output buffer is unbounded, so a handler must
-/// stop producing while `isFull` is true and resume in `drained()`.
+/// stop producing while `isOutputFull` is true and resume in `outputDrained()`.
 package final class Channel: Watcher, TurnEndWork {
     /// The maximum number of reads per readiness event, so that one busy peer does not starve the others.
     private static let readsPerEvent = 4
@@ -18,14 +18,14 @@ package final class Channel: Watcher, TurnEndWork {
     private var handler: (any ChannelHandler)?
     private var interest: Readiness = []
     private var outbound: [UInt8] = []
-    /// The TLS layer between this channel and its socket, if any. `pendingPlaintext` holds the plaintext that it has yet to encrypt.
+    /// The TLS layer between this channel and its socket, or nil for a plaintext connection.
     package private(set) var transport: (any Transport)?
     private var pendingPlaintext: [UInt8] = []
     /// Creates a transport if the peer opens with a TLS record. Nil after the first bytes have arrived, or if TLS is not offered.
     package var offer: (() -> (any Transport)?)?
-    /// Whether the peer initiated TLS. Any client can do that, so the handshake then runs off the loop.
+    /// Whether the peer initiated TLS. The handshake then runs on the handshake thread, so that clients cannot stall the loop with handshakes.
     private var isTLSServer = false
-    /// Whether a handshake step is running off the loop. Reading is suspended meanwhile.
+    /// Whether a step is running on the handshake thread. Reading is suspended meanwhile.
     private var isHandshakeRunning = false
     private var sent = 0
     /// The total number of bytes that the kernel has accepted. Remains valid after the channel closes.
@@ -37,9 +37,9 @@ package final class Channel: Watcher, TurnEndWork {
     private var hasInputEnded = false
     private var closesWhenSent = false
 
-    /// The high-water mark in bytes. `isFull` is true above it, and `drained()` is called at half of it.
+    /// `isOutputFull` is true above this many unsent bytes. `outputDrained()` is called when they fall to half of it.
     package var highWater: Int = 1 << 20
-    /// An output budget shared with other channels. While it is exhausted, this channel is full above `smallBytes`.
+    /// A limit on unsent output, shared with other channels. While it is exhausted, `isOutputFull` is true above `smallBufferBytes`.
     package var budget: OutputBudget? {
         didSet {
             oldValue?.count(-counted)
@@ -48,7 +48,6 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
     private static let smallBytes = 16 << 10
-    /// The number of bytes currently charged to the budget.
     private var counted = 0
     /// The time on the loop's clock since which the peer has accepted no pending output. Nil if no output is pending.
     package private(set) var stuckSinceMs: Int?
@@ -65,7 +64,7 @@ package final class Channel: Watcher, TurnEndWork {
     }
 
     private static let handshakeTimeoutMs = 5000
-    /// Called before the handler is notified, if the channel ends with `.insecure`.
+    /// Called if the channel closes with `.tlsFailed`, before the handler is notified.
     package var onTLSFailure: (() -> Void)?
 
     /// Starts TLS as the initiating side. All further traffic goes through `transport`.
@@ -77,7 +76,7 @@ package final class Channel: Watcher, TurnEndWork {
     }
 
     /// Starts TLS as the accepting side.
-    /// - Parameter bytes: The input that followed the peer's TLS request. It may have been injected, so only the transport may read it.
+    /// - Parameter bytes: The input that followed the peer's TLS request. An attacker may have injected it, so it is never treated as plaintext.
     package func acceptTLS(by transport: any Transport, _ bytes: [UInt8]) {
         (self.transport, isTLSServer) = (transport, true)
         startHandshakeTimeout()
@@ -125,7 +124,6 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
 
-    /// Replaces the handler. The new handler receives all further events.
     package func handOver(to handler: any ChannelHandler) { self.handler = handler }
 
     /// Detaches the connection so that the caller can move it to another loop. Returns nil if the channel is closed. Unsent data is
@@ -140,16 +138,14 @@ package final class Channel: Watcher, TurnEndWork {
     }
 
     package var isOpen: Bool { descriptor >= 0 }
-    /// Whether the channel accepts writes: it is neither closed nor closing.
+    /// False once the channel is closed or closing.
     package var acceptsWrites: Bool { isOpen && !closesWhenSent }
 
-    /// Whether the connection uses a Unix socket.
     package var isLocal: Bool { PeerHost.isLocal(descriptor) }
 
-    /// The number of bytes waiting to be sent.
     package var outboundBytes: Int { outbound.count - sent + pendingPlaintext.count }
 
-    /// Whether the producer should pause. After this returns true, the handler's `drained()` is called once the buffer has drained.
+    /// Whether the producer should pause. After this returns true, the handler's `outputDrained()` is called once the buffer has drained.
     package var isFull: Bool {
         let isFull = outboundBytes > highWater || outboundBytes > Self.smallBytes && budget?.isExhausted ?? false
         if isFull { wasFull = true }
@@ -178,7 +174,8 @@ package final class Channel: Watcher, TurnEndWork {
     package func write(_ bytes: UnsafeRawBufferPointer) { write { $0.append(contentsOf: bytes) } }
 
     private func scheduleFlush() {
-        // Flush now and not at the end of the iteration. Otherwise a handler that writes until the channel is full would never see it drain.
+        // A full buffer is flushed immediately instead of at the end of the loop iteration. Otherwise a handler that writes until the buffer
+        // is full would never see it drain.
         if isFull, !interest.contains(.writable) { flush() }
         guard isOpen, !isFlushScheduled, !interest.contains(.writable) else { return }
         isFlushScheduled = true
@@ -214,7 +211,7 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
 
-    /// Encrypts the pending plaintext. Returns false if that failed and closed the channel.
+    /// Returns false if encryption failed, which closes the channel.
     private func seal() -> Bool {
         guard let transport, transport.isReady, !pendingPlaintext.isEmpty else { return true }
         do throws(TransportError) { try transport.seal(pendingPlaintext, into: &outbound) } catch {
@@ -260,7 +257,7 @@ package final class Channel: Watcher, TurnEndWork {
     package func became(_ ready: Readiness) {
         if ready.contains(.readable) || (ready.contains(.hangUp) && reads) { readAvailable() }
         if isOpen, ready.contains(.writable) { flush() }
-        // epoll reports these conditions as long as the descriptor is watched, so the channel must close here or the loop would spin.
+        // epoll repeats errors and hang-ups as long as the descriptor is watched, so the channel must close here or the loop would spin.
         if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !reads || ready.contains(.error) { end(socketEnd()) }
     }
 
@@ -272,7 +269,7 @@ package final class Channel: Watcher, TurnEndWork {
                 processInput(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
                 if count < loop.readBuffer.count { return }
             } else if count == 0 {
-                // TLS signals the end of input explicitly. A bare EOF may have truncated a request.
+                // A TLS peer ends its input with close_notify. An EOF without it may have truncated a request, so treat that as a lost connection.
                 if let transport, transport.isReady { return end(.hungUp) }
                 endInput()
             } else if errno == EAGAIN {
@@ -306,7 +303,6 @@ package final class Channel: Watcher, TurnEndWork {
         if isLast, isOpen, !hasInputEnded { endInput() }
     }
 
-    /// Sends any pending TLS alert to the peer, then closes the channel.
     private func refuse(_ error: TransportError) {
         flush()
         end(.insecure(error))
@@ -328,7 +324,8 @@ package final class Channel: Watcher, TurnEndWork {
 
     // MARK: Peer liveness
 
-    /// Closes the channel once the peer is known to be gone, without waiting for its pending requests. Call after the peer's input has ended.
+    /// Checks periodically whether the peer has closed its socket completely, and then closes the channel even if requests are pending.
+    /// Call after `inputEnded()`, which does not distinguish a close from a half-close.
     package func watchPeer() {
         guard isOpen else { return }
         KeepAlive.toSuspectPeer.set(on: descriptor)
@@ -347,11 +344,11 @@ package final class Channel: Watcher, TurnEndWork {
 
     // MARK: Closing
 
-    /// Closes the channel once all output is sent, or after `lingerMs` at the latest. Later writes are dropped.
+    /// Closes the channel once all output is sent, or after `closeTimeoutMs` at the latest. Later writes are dropped.
     package func closeWhenSent() {
         guard isOpen, !closesWhenSent else { return }
         closesWhenSent = true
-        // Do not complete a handshake only to send a final message.
+        // If an incoming TLS handshake is unfinished, close now: a final message is not worth the cost of the handshake.
         if outboundBytes == 0 || isTLSServer && transport?.isReady == false { return end(.closedHere) }
         // The timer retains the channel, which must not be released before it is closed.
         loop.after(milliseconds: Self.lingerMs) { self.close() }

@@ -1,8 +1,6 @@
 package import SystemIO
 
-/// The reason why a channel closed.
 package enum ChannelEnd: Equatable, Sendable, CustomStringConvertible {
-    /// This node closed the channel.
     case closedHere
     /// The peer reset the connection, or closed both directions.
     case hungUp
@@ -20,13 +18,13 @@ package enum ChannelEnd: Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Receives a channel's events. The channel retains its handler until it has called `ended`.
+/// Receives a channel's events. The channel retains its handler until after the call to `channelClosed`.
 package protocol ChannelHandler: AnyObject {
     /// Delivers received bytes. The buffer is valid only during the call.
     func received(_ bytes: UnsafeRawBufferPointer)
     /// The peer will send no more data, but may still read.
     func inputEnded()
-    /// The output buffer fell to the low-water mark after exceeding the high-water mark. May be called reentrantly, from the write that exceeded it.
+    /// The output buffer was full and has fallen to half of `highWaterBytes`. May be called reentrantly, from within `Channel.write`.
     func drained()
     /// The descriptor was closed. No further events follow.
     func ended(_ end: ChannelEnd)

@@ -23,7 +23,7 @@ package protocol Watcher: AnyObject {
     func became(_ ready: Readiness)
 }
 
-/// Work that is deferred to the end of a loop iteration (a turn), such as sending many replies with one write.
+/// Work that is deferred to the end of a loop iteration, such as sending many replies with one write.
 package protocol TurnEndWork: AnyObject {
     func turnEnded()
 }
@@ -36,7 +36,7 @@ package struct WatchID: Hashable, Sendable {
 
 /// The event loop. All sockets are in one epoll set, which one Dispatch source watches on one serial queue.
 ///
-/// One source per socket measured half the speed and twice the CPU usage; see Docs/Decisions.
+/// One Dispatch source per socket was measured at half the speed and twice the CPU usage; see Docs/Decisions.
 package final class EventLoop {
     private struct Slot {
         var watcher: (any Watcher)?
@@ -44,9 +44,10 @@ package final class EventLoop {
     }
 
     private static let batchEvents = 256
-    /// The maximum time that one drain may occupy the queue. Signal handlers and other Dispatch work on the queue can be delayed this long.
+    /// The maximum time that `drainEvents` may occupy the queue. Signal handlers and other Dispatch work on the queue can be delayed this long.
     private static let drainNanoseconds: UInt64 = 20_000_000
-    /// The time that a drain waits for another event before yielding the queue. A wake-up through Dispatch costs as much as a request.
+    /// How long `epoll_wait` waits for another event before the loop yields the queue. Waiting avoids a wake-up through Dispatch, which
+    /// costs as much CPU time as serving a request.
     private static let lingerMsMax: UInt64 = 4
     private static let wakeToken = UInt64.max
 
@@ -58,7 +59,6 @@ package final class EventLoop {
     private var timers = TimerHeap<() -> Void>()
     private var armedDeadline: UInt64?
     private var turnEnd: [any TurnEndWork] = []
-    /// The batch of deferred work that is currently running.
     private var turnEnding: [any TurnEndWork] = []
     /// The queue through which other threads submit work.
     package let inbox: LoopInbox
@@ -73,7 +73,7 @@ package final class EventLoop {
     /// A scratch buffer for the plaintext of `readBuffer`, plus that of a partial TLS record from an earlier read.
     let openedBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 160 << 10, alignment: 16)
 
-    /// Created for the first handshake.
+    /// Created lazily, for the first incoming TLS handshake.
     var handshakes: HandshakeThread?
 
     /// The loop must live as long as the process and must never be released.
@@ -135,7 +135,7 @@ package final class EventLoop {
     /// Called by Dispatch when a descriptor is ready or a timer is due.
     private func run() {
         isDraining = true
-        // Mark the Dispatch timer for rearming only if it has fired.
+        // If the Dispatch timer has fired, clear its deadline so that `armTimer` schedules it again.
         if let armed = armedDeadline, armed <= Self.now() { armedDeadline = nil }
         drain()
         isDraining = false
@@ -171,9 +171,9 @@ package final class EventLoop {
         watcher.became(Readiness(rawValue: event.events))
     }
 
-    // MARK: Turns
+    // MARK: Deferred work
 
-    /// Calls `work` once after the current events are handled. Work that is scheduled from that call runs in a further round.
+    /// Calls `work` once after the current events are handled. Work that `work` itself schedules also runs before the iteration ends.
     package func atTurnEnd(_ work: any TurnEndWork) { turnEnd.append(work) }
 
     private func finishTurn() {

@@ -1,7 +1,7 @@
-/// One step of a TLS handshake. It runs off the loop, because its cryptography takes as long as tens to hundreds of requests.
+/// One step of a TLS handshake. It runs on a separate thread, because its cryptography takes as long as tens to hundreds of requests.
 ///
-/// While it runs, the step is a placeholder for the transport, which no other code may use. A step that its channel releases before it
-/// starts is skipped.
+/// While the step runs, it replaces the channel's transport as a placeholder, so that no other code uses the real transport. If the channel
+/// closes before the step starts, the step is skipped.
 final class HandshakeStep: Transport, @unchecked Sendable {
     struct Outcome: @unchecked Sendable {
         /// The transport, which the channel owns again.

@@ -11,9 +11,8 @@ package struct KeepAlive: Sendable {
 
     /// For outgoing connections, on which a caller is waiting for a response.
     package static let toServer = KeepAlive(idleS: 10, everyS: 5, probesMax: 3, unacknowledgedMs: 30_000)
-    /// For incoming connections.
     static let toClient = KeepAlive(idleS: 60, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
-    /// For a peer that may already be gone.
+    /// Probes early, because a peer that has stopped sending may already be gone.
     static let toSuspectPeer = KeepAlive(idleS: 5, everyS: 5, probesMax: 3, unacknowledgedMs: 0)
 
     /// Applies the settings immediately, even to a connected socket. Options that the kernel rejects remain unchanged.

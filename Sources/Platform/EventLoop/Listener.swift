@@ -115,7 +115,7 @@ package final class Listener: Watcher {
             } else if errno == EAGAIN {
                 return
             }
-            // Any other error affects only one connection, such as one that was aborted, so continue with the next.
+            // Any other accept error affects only one connection (an aborted one, for example), so accept the next connection.
         }
     }
 

@@ -2,7 +2,7 @@ package import Dispatch
 import Synchronization
 package import SystemIO
 
-/// Runs an actor's jobs on an event loop, so that a call from another thread fails to compile or traps.
+/// Runs an actor's jobs on an event loop. Accessing the actor's state from another thread then fails to compile or traps.
 package final class LoopExecutor: SerialExecutor {
     /// The queue on which the loop runs. Use it as the target of Dispatch sources.
     package let queue: DispatchQueue
@@ -32,8 +32,8 @@ package final class LoopExecutor: SerialExecutor {
 
 /// The global actor for the node's control logic: replication, elections, role changes and operator commands. A process has one such loop.
 ///
-/// Clients are served on separate loops. Channels, timers and database connections belong to the loop that they were created for. They are
-/// not Sendable, so the compiler confines them to it.
+/// Clients are served on separate loops. Channels, timers and database connections are not Sendable, so the compiler confines each of them
+/// to the loop that it was created for.
 @globalActor package actor LoopActor {
     package static let shared = LoopActor()
     package static let executor = LoopExecutor("ddbnode.loop")
@@ -49,7 +49,7 @@ package final class LoopExecutor: SerialExecutor {
 
     /// Enters the actor's isolation from a callback that runs on the loop's queue. Traps on any other queue.
     ///
-    /// The standard library offers this only for MainActor, using the same cast: the two closure types differ only in isolation.
+    /// The standard library offers this only for MainActor, and uses the same cast. The cast is safe because the types differ only in isolation.
     package static func assumeIsolated<T: Sendable>(_ body: @LoopActor () -> T) -> T {
         dispatchPrecondition(condition: .onQueue(queue))
         return withoutActuallyEscaping(body) { unsafeBitCast($0, to: (() -> T).self)() }

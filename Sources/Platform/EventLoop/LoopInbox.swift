@@ -7,7 +7,7 @@ import SystemIO
 package final class LoopInbox: Sendable {
     enum Item {
         case work(@Sendable () -> Void)
-        /// Runs (`call`) or releases (`forget`) the callback that is registered under this number.
+        /// The number is the ID that `EventLoop.registerCallback` returned.
         case call(UInt64)
         case forget(UInt64)
     }

@@ -1,6 +1,6 @@
 import Synchronization
 
-/// A limit on the total unsent output of channels across all loops. A small allowance per channel is not counted.
+/// A limit on the total unsent output of channels across all loops. The first `smallBufferBytes` of each channel are not counted.
 package final class OutputBudget: Sendable {
     private let limit: Atomic<Int>
     private let held = Atomic<Int>(0)

@@ -26,7 +26,6 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Whether the descriptor is a Unix socket.
     static func isLocal(_ descriptor: Int32) -> Bool {
         var family = sockaddr()
         var size = socklen_t(MemoryLayout<sockaddr>.size)

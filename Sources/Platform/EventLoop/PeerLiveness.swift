@@ -1,10 +1,10 @@
 import Dispatch
 import Glibc
 
-/// Distinguishes a peer that closed its socket from one that only half-closed it. TCP cannot do so until data is sent.
+/// Distinguishes a peer that closed its socket from one that only half-closed it. In TCP, both look the same until data is sent to the peer.
 ///
-/// For a local peer, the kernel lists the peer's socket, with inode 0 once no process holds it. A remote peer is detected only later, when
-/// its host has discarded the connection and answers a keepalive probe with a reset.
+/// For a peer on this machine, `/proc/net/tcp` lists the peer's socket with inode 0 once no process has it open. The close of a remote peer
+/// is detected only later, when its host has discarded the connection and answers a keepalive probe with a reset.
 enum PeerLiveness {
     private static let queue = DispatchQueue(label: "ddbnode.peer-presence", qos: .utility)
 
@@ -51,7 +51,7 @@ enum PeerLiveness {
         return byte < 16 ? "0" + digits : digits
     }
 
-    /// Whether a process holds the socket. Assumes that one does if the table cannot be read.
+    /// Returns true if the socket table cannot be read.
     private static func isHeld(local: String, remote: String, table: String) -> Bool {
         guard let file = fopen(table, "re") else { return true }
         defer { fclose(file) }

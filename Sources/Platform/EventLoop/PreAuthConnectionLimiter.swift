@@ -10,9 +10,9 @@ package final class PreAuthConnectionLimiter {
         let evict: (Reason) -> Void
     }
 
-    /// The maximum number of unauthenticated links between nodes.
+    /// The limit for connections from other nodes.
     package static let unauthenticatedMax = 64
-    /// The authentication timeout for links between nodes, and for connections that have no client slot.
+    /// The authentication timeout for connections from other nodes, and for new connections that do not count toward the client limit.
     package static let authTimeoutMs = 1000
 
     private let loop: EventLoop
@@ -28,8 +28,8 @@ package final class PreAuthConnectionLimiter {
 
     package var count: Int { entries.count }
 
-    /// Registers a connection, evicting others to stay within `slotsMax`. Unless the connection leaves first, `evict` is called once and
-    /// must close it.
+    /// Registers a connection, evicting others to stay within `slotsMax`. On a timeout or eviction, `evict` is called once and must close
+    /// the connection.
     package func enter(_ connection: AnyObject, of host: PeerHost = PeerHost(bytes: []), slotsMax: Int, evict: @escaping (Reason) -> Void) {
         let id = ObjectIdentifier(connection)
         while entries.count >= max(1, slotsMax) {

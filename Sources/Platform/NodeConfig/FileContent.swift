@@ -10,7 +10,7 @@ struct FileContent {
 
     let bytes: [UInt8]
     let isOpenToOthers: Bool
-    /// Whether the file's owner is neither this process's user nor root.
+    /// False if the owner is this process's user or root.
     let isOthers: Bool
 
     static func read(_ path: String, bytesMax: Int) throws(Failure) -> FileContent {

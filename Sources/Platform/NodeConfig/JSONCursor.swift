@@ -160,7 +160,7 @@ struct JSONCursor {
 
     private static func isPunctuation(_ byte: UInt8) -> Bool { ",:{}[]\"#/".utf8.contains(byte) }
 
-    /// `-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?`
+    /// Whether the text matches JSON's number grammar: `-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?`
     private static func isNumber(_ text: ArraySlice<UInt8>) -> Bool {
         var rest = text
         func digits() -> Int {

@@ -9,9 +9,7 @@ struct JSONProblem: Error, Equatable {
 /// Common mistakes (comments, trailing commas, duplicate keys) are recorded and skipped, so that all are reported together. Any other error
 /// stops parsing, because the remaining input cannot be interpreted reliably.
 struct JSONReader {
-    /// The maximum file size in bytes.
     static let bytesMax = 1 << 20
-    /// The maximum nesting depth of objects and arrays.
     static let depthMax = 32
 
     var cursor: JSONCursor

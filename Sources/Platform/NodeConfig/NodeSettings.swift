@@ -10,19 +10,19 @@ package struct NodeSettings: Sendable, Equatable {
     /// The address for clients and other nodes. If nil, a slave or witness uses the first free port after 7001 on 127.0.0.1. Port 0 selects
     /// any free port.
     package var listen: NodeAddress?
-    /// The address announced to clients and other nodes. Nil means `listen`. Required if `listen` is a wildcard address.
+    /// The address announced to clients and other nodes. Nil means `listenAddress`. Required if that is a wildcard address.
     package var advertise: NodeAddress?
     package var mysql = MySQLSettings()
     package var http = HTTPSettings()
     /// The master's address. Required for a slave or witness, and nil for a master.
     package var master: NodeAddress?
-    /// The data directory. Nil means `./ddbnode-data/node-<port>`.
+    /// Nil means `./ddbnode-data/node-<port>`.
     package var data: String?
     package var cluster = ClusterSettings()
     package var tls = TLSSettings()
     package var authentication = Authentication.none
     package var database = DatabaseSettings()
-    /// The number of threads that serve clients. If nil, `clientLoops` derives it from the number of cores.
+    /// The number of threads that serve clients. If nil, `clientLoopCount` derives it from the number of cores.
     package var loops: Int?
     package var pool = PoolSettings()
     package var limits = LimitSettings()
@@ -37,7 +37,7 @@ package struct NodeSettings: Sendable, Equatable {
     /// Warnings to log about valid but questionable settings, formatted like `Problem.description`.
     package var warnings: [String] = []
 
-    /// Creates the defaults that all roles share, leaving `id` and `listen` unset.
+    /// Creates the defaults that all roles share, leaving `id` and `listenAddress` unset.
     init() {}
 
     /// Creates the default settings for `role`.
@@ -61,9 +61,8 @@ package struct MySQLSettings: Sendable, Equatable {
     package var listen = ListenMode.automatic
     /// The path of an additional Unix socket.
     package var socket: String?
-    /// The address announced to clients. Nil means the first address of `listen`.
+    /// The address announced to clients. Nil means the first address of `listenMode`.
     package var advertise: NodeAddress?
-    /// Whether clients may enable multi-statement requests.
     package var multiStatements = true
 
     /// The offset from the node's port to the default MySQL port on loopback.
@@ -73,7 +72,7 @@ package struct MySQLSettings: Sendable, Equatable {
 /// Settings for the HTTP listener, which serves load balancers, Prometheus and browsers.
 package struct HTTPSettings: Sendable, Equatable {
     package var listen = ListenMode.automatic
-    /// The labels that a probe's `tag_…` parameters are compared with.
+    /// This node's labels. An HTTP health check with `tag_<name>=<value>` parameters passes only if they match these labels.
     package var tags: [String: String] = [:]
 
     package static let portOffset: UInt16 = 200
@@ -97,7 +96,7 @@ package enum ListenMode: Sendable, Equatable {
 package enum NodeEncryption: String, Sendable, CaseIterable {
     /// Requires TLS, authenticated on both sides by the secret.
     case require
-    /// Like `require`, but also accepts nodes of earlier versions that do not support TLS.
+    /// Like `require`, but also accepts nodes that connect without TLS.
     case prefer
 }
 
@@ -124,13 +123,13 @@ package struct TLSSettings: Sendable, Equatable {
     /// The CA certificates and the revocation list for client certificates. Without CAs, the node requests no client certificates.
     package var authorities: String?
     package var revocations: String?
-    /// The certificate names that identify operators.
+    /// A client whose certificate has one of these common names gets operator access.
     package var operators: [String] = []
     package var version = TLSVersion.tls12
     package var ciphers: String?
     package var groups: String?
 
-    /// Compares bytes and not Unicode equivalence, because a CA may issue a lookalike name to a different subject.
+    /// Compares bytes instead of using Unicode equivalence, because a CA may issue a lookalike name to a different subject.
     package func isOperator(_ name: String) -> Bool { operators.contains { $0.utf8.elementsEqual(name.utf8) } }
 }
 
@@ -140,7 +139,7 @@ package struct ClusterSettings: Sendable, Equatable {
     package var name = "ddb"
     /// The secret with which nodes authenticate each other: 16 to 1024 bytes, read from `secretFile` if that is set. Nil disables authentication.
     package var secret: Secret?
-    /// The path of the secret file. If the file is still to be created at startup, `secret` is nil.
+    /// The path of the secret file. `secret` is nil if this is the default file and the node has yet to create it.
     package var secretFile: String?
     /// The previous secret, which other nodes may still use during rotation.
     package var formerSecretFile: SecretInFile?
@@ -163,7 +162,7 @@ package enum Authentication: String, Sendable, CaseIterable {
 /// Settings for the node's MariaDB server.
 package struct DatabaseSettings: Sendable, Equatable {
     package var mode = DatabaseMode.private
-    /// The path of mariadbd, or nil to search for it. This and the next two settings apply only in private mode.
+    /// The path of mariadbd, or nil to search for it. This, `installProgramPath` and `options` apply only in private mode.
     package var program: String?
     /// The path of mariadb-install-db, or nil to search for it.
     package var installProgram: String?
@@ -214,9 +213,9 @@ package struct LimitSettings: Sendable, Equatable {
     package var lineBytes = 16 << 20
 
     package var pipelinedRequests = 1024
-    /// The idle timeout for clients. 0 disables it.
+    /// 0 disables the timeout.
     package var idleMs = 0
-    /// The statement timeout. 0 disables it.
+    /// 0 disables the timeout.
     package var statementMs = 0
     package var outputBufferBytes = 1 << 20
     package var allRequestBytes = 256 << 20
@@ -278,14 +277,14 @@ package enum CommitAcks: Sendable, Equatable {
 /// Settings for failure detection and failover.
 package struct FailoverSettings: Sendable, Equatable {
     package var mode = FailoverMode.automatic
-    /// The maximum time that slaves go without contact from the master, and the master without contact from a majority.
+    /// Slaves start an election after this long without contact from the master. A master steps down after this long without a majority.
     package var electionTimeoutMs = 1000
     package var clientWaitMs = 5000
     package var mayLoseWrites = false
     /// The time that a master's database may be unresponsive. 0 disables the timeout.
     package var databaseTimeoutMs = 5000
 
-    /// The time after which an unresponsive database counts as failed, or nil if there is no timeout.
+    /// `databaseTimeoutMs`, or nil if the timeout is disabled.
     package var silentDatabaseMs: Int? { databaseTimeoutMs > 0 ? databaseTimeoutMs : nil }
 }
 
@@ -317,7 +316,6 @@ package struct ShutdownSettings: Sendable, Equatable {
 package struct LogSettings: Sendable, Equatable {
     package var level = LogLevel.notice
     package var format = LogFormat.text
-    /// The maximum size of the audit log, in bytes.
     package var auditBytesMax = 64 << 20
     /// The duration from which a statement is written to the slow log. 0 disables the slow log.
     package var slowMs = 1000

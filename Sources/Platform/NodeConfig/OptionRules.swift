@@ -1,9 +1,9 @@
-/// The mariadbd options that `database.options` refuses, each with its alternative. `scripts/options.sh` tests the others on a cluster.
+/// The mariadbd options that are refused in `database.options`, with advice for each. `scripts/options.sh` tests the allowed ones on a cluster.
 package enum OptionRules {
     private struct Rule: Sendable {
         /// Option names. A name that ends in `*` stands for all options that begin with it.
         let names: [Substring]
-        /// Whether the rule lets the option have this value, which is in upper case.
+        /// Whether the option may have the given value. The value is passed in upper case.
         let allows: @Sendable (String) -> Bool
         let advice: String
 
@@ -20,7 +20,7 @@ package enum OptionRules {
     package struct Refusal: Equatable, Sendable {
         /// The reason for the refusal, and the alternative.
         package let advice: String
-        /// False for an option that 0.1.0 accepted: `check-config` refuses it, but a node starts with a warning.
+        /// False for `warningOnlyOptions`: `check-config` refuses them, but a node starts with a warning.
         package let preventsStart: Bool
     }
 
@@ -36,7 +36,7 @@ package enum OptionRules {
         return Refusal(advice: rule.advice, preventsStart: !formerlyAccepted.contains(name))
     }
 
-    /// A node of 0.1.0 ran with these options, so a configuration that has them must still start.
+    /// Version 0.1.0 accepts these options, so for compatibility they cause a warning at startup instead of an error.
     private static let formerlyAccepted: Set<String> = [
         "extra_max_connections", "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path",
         "log_ddl_recovery", "log_tc", "innodb_data_file_path", "aria_block_size", "init_slave", "secure_timestamp", "completion_type",
@@ -53,7 +53,7 @@ package enum OptionRules {
         "innodb_encryption_rotation_iops",
     ]
 
-    /// The first rule that matches decides.
+    /// The first rule that matches an option's name applies.
     private static let rules: [Rule] = [
         Rule("innodb", allows: { !isOff($0) }, "the node needs InnoDB: remove this option"),
         Rule(

@@ -5,9 +5,7 @@
 package struct SettingKey: Sendable {
     /// The key path, such as `limits.lineBytes`. Sections are not nested.
     package let path: String
-    /// A description of the valid values.
     package let values: String
-    /// A description of the default value.
     package let fallback: String
     /// Whether SIGHUP applies a new value. If false, a change requires a restart.
     package let isReloadable: Bool
@@ -16,7 +14,7 @@ package struct SettingKey: Sendable {
     /// The command-line flag that overrides the file.
     let flag: FlagName?
 
-    /// Stores a JSON value in the settings and returns any errors. A flag's value is passed as a number if `readsNumbers` is true.
+    /// Stores a JSON value in the settings and returns any errors. A flag's value is passed as a number if `parsesFlagAsNumber` is true.
     let decode: @Sendable (JSONValue, inout NodeSettings) -> [Fault]
     let readsNumbers: Bool
     /// Formats the current value for display. Never reveals a secret.
@@ -24,7 +22,7 @@ package struct SettingKey: Sendable {
     let isEqual: @Sendable (NodeSettings, NodeSettings) -> Bool
     let copy: @Sendable (NodeSettings, inout NodeSettings) -> Void
 
-    /// A flag's name and the property of `Flags` that holds its value.
+    /// A flag's name and the property of `CommandLineFlags` that holds its value.
     struct FlagName: Sendable {
         let name: String
         let text: any KeyPath<Flags, String?> & Sendable
@@ -35,14 +33,14 @@ package struct SettingKey: Sendable {
         }
     }
 
-    /// An error in a value, or in the member of it that `part` names.
+    /// An error in a setting's value. If the value is an object, `memberName` can identify the invalid member.
     struct Fault {
         var part: String?
         let place: Place
         let message: String
     }
 
-    /// `fallback` describes the default if the default value is not self-explanatory.
+    /// - Parameter fallback: A description of the default, for a default value that is not self-explanatory.
     init<Value>(
         _ path: String, _ member: any WritableKeyPath<NodeSettings, Value> & Sendable, _ form: ValueFormat<Value>, reloadable: Bool = false,
         flag: FlagName? = nil, fallback: String? = nil, _ meaning: String

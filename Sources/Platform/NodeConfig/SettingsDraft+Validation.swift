@@ -46,7 +46,7 @@ extension SettingsDraft {
         }
     }
 
-    /// MariaDB's accounts are the only protection of the MySQL port.
+    /// Refuses a MySQL port beyond loopback unless clients must log in, because MariaDB's accounts are that port's only protection.
     private mutating func checkMySQL() {
         if settings.role == .witness {
             for key in ["mysql.listen", "mysql.socket", "mysql.advertise", "mysql.multiStatements"] where isGiven(key) {
@@ -113,8 +113,8 @@ extension SettingsDraft {
         }
     }
 
-    /// If clients must log in, nodes must authenticate too, because the node protocol can copy all data. Nodes that listen only on loopback
-    /// default to a shared secret file.
+    /// If clients must log in, nodes must authenticate too, because a peer that poses as a node could copy all data. A node that listens only
+    /// on loopback and has no secret uses `SharedSecretFile`.
     private mutating func useSharedSecret() {
         guard settings.authentication == .accounts, settings.role != .witness, settings.cluster.secret == nil else { return }
         guard isSound("authentication"), isSound("cluster.secret"), isSound("cluster.secretFile"), settings.listen?.isLoopback ?? true else { return }
@@ -159,7 +159,7 @@ extension SettingsDraft {
         }
     }
 
-    /// mariadbd does not start with a named zone until the time zone tables are loaded, and a new database has none.
+    /// Refuses a named time zone for a new database: its time zone tables are empty, so mariadbd would not start.
     private mutating func checkTimeZone() {
         guard let zone = settings.database.option("default_time_zone"), zone.first?.isLetter == true, zone.uppercased() != "SYSTEM" else { return }
         guard let data = settings.data ?? settings.listen.map({ "./ddbnode-data/node-\($0.port)" }), !exists(data + "/mariadb") else { return }

@@ -8,7 +8,6 @@ struct SettingsDraft {
         case flag(String)
     }
 
-    /// The file name, for error messages.
     let source: String?
     var settings = NodeSettings()
     private(set) var problems: [Problem] = []

@@ -1,6 +1,6 @@
 import Glibc
 
-/// The default secret file that one user's nodes on one machine share, if clients must log in and no secret is configured.
+/// The default cluster secret file, shared by all nodes of one user on one machine. Used if clients must log in and no secret is configured.
 package enum SharedSecretFile {
     /// `~/.ddbnode/secret`, or nil if the user has no home directory.
     static var path: String? { home.map { $0 + "/.ddbnode/secret" } }

@@ -4,7 +4,6 @@ import ClusterModel
 struct ValueFormat<Value: Equatable & Sendable>: Sendable {
     enum Reading: Sendable {
         case value(Value)
-        /// The value does not have this format.
         case mismatch
         /// Some members are invalid. Each is reported separately.
         case faults([Fault])
@@ -26,7 +25,7 @@ struct ValueFormat<Value: Equatable & Sendable>: Sendable {
 }
 
 extension ValueFormat {
-    /// Creates a format whose values are accepted or rejected as a whole.
+    /// Creates a format that reports one error for an invalid value, instead of one for each invalid member.
     init(
         _ explanation: String, readsNumbers: Bool = false, read: @escaping @Sendable (JSONValue.Content) -> Value?,
         write: @escaping @Sendable (Value) -> String?
@@ -74,7 +73,7 @@ extension ValueFormat<Bool> {
 }
 
 extension ValueFormat<String> {
-    /// A string that satisfies `holds`.
+    /// A string for which the predicate `holds` returns true.
     static func text(_ explanation: String, where holds: @escaping @Sendable (String) -> Bool) -> Self {
         Self(
             explanation,
@@ -181,7 +180,7 @@ extension ValueFormat<ListenMode> {
 extension ValueFormat<[String]> {
     private static var namesMax: Int { 100 }
 
-    /// The value is never displayed, because it may contain a secret such as a webhook URL.
+    /// A shell line or an argument list. The command is never displayed, because it may contain a secret such as a webhook URL.
     static var command: Self {
         Self(
             "a line for /bin/sh, or a list of a program and its arguments",

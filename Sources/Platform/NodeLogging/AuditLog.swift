@@ -6,9 +6,8 @@ package import SystemIO
 /// The audit log: operator commands, failed logins, and changes to this node and its cluster. Each event is written as a JSON line to a
 /// dedicated file, regardless of the log level. The most recent events are also kept in memory.
 package final class AuditLog: Sendable {
-    /// This process's audit log.
     package static let node = AuditLog()
-    /// The slow query log, which uses the same mechanism.
+    /// Slow statements are logged by the same mechanism as audit events, to a separate file.
     package static let slow = AuditLog(name: "slow log")
 
     package struct Event: Sendable, Equatable {
@@ -20,7 +19,7 @@ package final class AuditLog: Sendable {
     }
 
     package static let failedLogin = "a login failed"
-    /// The number of events kept in memory.
+    /// The maximum number of events kept in memory.
     static let lastMax = 100
     /// The maximum number of lines queued for a stalled disk. Further lines are dropped and counted.
     private static let waitingMax = 1000
@@ -57,7 +56,7 @@ package final class AuditLog: Sendable {
 
     package init(name: String = "audit log") { self.name = name }
 
-    /// Calls `listener` for each later event, on the thread that adds it. Events that any client can trigger are excluded.
+    /// Calls `listener` for each later event, on the thread that adds the event. Unprivileged events (see `addEvent`) are excluded.
     package func listen(_ listener: @escaping @Sendable (Event) -> Void) { state.withLock { $0.listener = listener } }
 
     /// Starts appending to the file at `path`. At half of `bytesMax`, the file is rotated to `.old`, replacing the previous one.
@@ -73,15 +72,16 @@ package final class AuditLog: Sendable {
 
     package func limit(bytesMax: Int) { state.withLock { if $0.bytesMax != nil { $0.bytesMax = bytesMax } } }
 
-    /// The last `lastMax` events, oldest first.
+    /// The last `recentEventsMax` events, oldest first.
     package var last: [Event] { state.withLock(\.last) }
 
     /// A description of the current write failure, or nil if writes succeed.
     package var trouble: String? { state.withLock(\.trouble) }
 
     /// Adds an event without blocking. `fields` must not contain secrets.
-    /// - Parameter isAnybodys: Whether any client can trigger the event, so that its rate is unbounded. Such events get half of each
-    /// capacity and do not displace others. Those that do not fit in the file go to the `.overflow` file.
+    /// - Parameter isUnprivileged: Whether any client can trigger the event, at any rate. So that a flood cannot displace other events,
+    ///   unprivileged events are limited to half of the recent events, of the write queue and of the file. The excess for the file goes to
+    ///   the `.overflow` file.
     package func add(_ what: String, _ fields: [(String, String)], isUnprivileged: Bool = false, at time: String = WallClock.text()) {
         let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
         let event = Event(time: time, what: what, details: LineLogHandler.json(fields), isUnprivileged: isUnprivileged)
@@ -146,7 +146,7 @@ package final class AuditLog: Sendable {
         }
     }
 
-    /// Retries periodically, so that `trouble` clears after the cause is fixed even if no more events are added.
+    /// Retries periodically, so that `writeFailure` clears after the cause is fixed even if no more events are added.
     private func retryLater(isUnprivileged: Bool) {
         guard !file.willRetry else { return }
         file.willRetry = true
@@ -156,7 +156,7 @@ package final class AuditLog: Sendable {
         }
     }
 
-    /// Whether the file was moved or deleted, as by external log rotation.
+    /// Detects external log rotation.
     private func isMoved(_ file: File) -> Bool {
         var (own, there) = (stat(), stat())
         return fstat(file.descriptor, &own) != 0 || stat(file.path, &there) != 0 || own.st_ino != there.st_ino

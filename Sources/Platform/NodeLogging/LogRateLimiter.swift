@@ -4,16 +4,14 @@
 package struct LogRateLimiter<Line> {
     static var firstGapMs: Int { 1000 }
     static var lastGapMs: Int { 600_000 }
-    /// A line is treated as new if it has not recurred for this long, and for twice its current interval.
+    /// A line is treated as new once it has not recurred for this long or for twice its current interval, whichever is longer.
     static var forgetMs: Int { 30_000 }
     private static var linesMax: Int { 1000 }
 
     private struct Entry {
         var gapMs: Int
-        /// The earliest time at which the line is written again.
         var dueMs: Int
         var lastMs: Int
-        /// The most recent suppressed line. `held` counts the suppressed occurrences.
         var newest: Line?
         var held = 0
     }

@@ -7,17 +7,15 @@ import Synchronization
 /// Lines are written whole and in order. The buffer is bounded: excess lines are dropped and replaced by a notice with their count.
 package final class LogWriter: Sendable {
     package static let standardError = LogWriter(STDERR_FILENO)
-    /// The time that the process waits at exit for the last lines to be written.
     package static let lastLinesMs = 1000
 
-    /// The maximum number of buffered bytes.
     static let waitingBytesMax = 256 << 10
     /// Writes to a pipe are atomic up to this size, even with other writers.
     private static let pieceBytesMax = Int(PIPE_BUF)
 
     private struct State {
         var lines: [[UInt8]] = []
-        /// The size of `lines` plus the lines that are being written.
+        /// The size of `queuedLines` plus the lines that are being written.
         var bytes = 0
         /// The number of lines dropped since the last notice.
         var dropped = 0
@@ -43,7 +41,6 @@ package final class LogWriter: Sendable {
 
     package init(_ descriptor: Int32) { self.descriptor = descriptor }
 
-    /// Sets the formatter for the notice about dropped lines.
     func setDroppedNotice(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.droppedLine = line } }
 
     /// Shares the terminal with an interactive prompt. Each chunk is first offered to `screen`, on the log's queue.
@@ -52,7 +49,7 @@ package final class LogWriter: Sendable {
     /// Queues a line, which must include its line ending. Never blocks.
     package func write(_ line: [UInt8]) {
         let begins = state.withLock { state in
-            // After a drop, accept lines only once the buffer is half empty. This yields one notice and not one for every other line.
+            // After a drop, accept lines only once the buffer is half empty. Otherwise the log would alternate between lines and drop notices.
             guard state.bytes + line.count <= (state.dropped > 0 ? Self.waitingBytesMax / 2 : Self.waitingBytesMax) else {
                 state.dropped += 1
                 return false

@@ -9,8 +9,8 @@ package enum FileIO {
         try fill(count) { pread(descriptor, $0, $1, off_t(offset + $2)) }
     }
 
-    /// Reads up to `count` bytes with `next`, which receives the destination, its capacity and the bytes read so far, and returns as `read`
-    /// does.
+    /// Calls `next` until `count` bytes are read or the input ends. `next` receives the destination, its capacity and the number of bytes read
+    /// so far. Like read(2), it returns a byte count, 0 at the end of the input, or -1 with errno set.
     package static func fill(_ count: Int, _ next: (UnsafeMutableRawPointer?, Int, Int) -> Int) throws(SystemError) -> [UInt8] {
         var failure: SystemError?
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { bytes, done in

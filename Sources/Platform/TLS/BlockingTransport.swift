@@ -5,7 +5,7 @@ package final class BlockingTransport {
     private let transport: any Transport
     private let room = UnsafeMutableRawBufferPointer.allocate(byteCount: 96 << 10, alignment: 16)
 
-    /// The most bytes from the node that may be passed in at a time.
+    /// The maximum number of received bytes that one call to `decrypt` accepts.
     package static let chunkBytesMax = 64 << 10
 
     package init(_ transport: any Transport) { self.transport = transport }

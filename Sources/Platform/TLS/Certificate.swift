@@ -1,7 +1,6 @@
 import COpenSSL
 import EventLoop
 
-/// One X.509 certificate.
 final class Certificate {
     let pointer: OpaquePointer
 
@@ -50,7 +49,7 @@ final class Certificate {
         return X509_digest(pointer, EVP_sha256(), &digest, nil) == 1 ? digest : []
     }
 
-    /// The time until the certificate expires. Negative if it has expired.
+    /// Negative if the certificate has expired.
     var secondsLeft: Int {
         var days: Int32 = 0, seconds: Int32 = 0
         guard ASN1_TIME_diff(&days, &seconds, nil, X509_get0_notAfter(pointer)) == 1 else { return -1 }
@@ -59,7 +58,7 @@ final class Certificate {
 }
 
 enum PEM {
-    /// Calls `next` until it returns false and returns the number of objects read. Throws if a malformed object ended the reading.
+    /// Calls `next` with a BIO over `text` until it returns false, and returns the number of PEM objects read. Throws on a malformed object.
     @discardableResult
     static func read(_ text: [UInt8], _ next: (OpaquePointer?) -> Bool) throws(TransportError) -> Int {
         let memory = BIO_new(BIO_s_mem())

@@ -2,10 +2,10 @@ import Digests
 
 /// The TLS 1.3 pre-shared key (RFC 8446, 4.2.11) with which nodes prove that they know the cluster secret, without certificates.
 ///
-/// It is combined with an ephemeral key exchange. A man in the middle without the secret cannot complete the handshake, and learning the
-/// secret later does not decrypt recorded traffic (forward secrecy).
+/// The handshake combines this key with an ephemeral key exchange, so a secret that leaks later does not decrypt recorded traffic (forward
+/// secrecy). A man in the middle without the secret cannot complete the handshake.
 package struct ClusterKey: Sendable, Equatable {
-    /// The PSK identity, by which the peer selects the key. It reveals no more about the secret than the handshake does.
+    /// The name by which the peer selects the key. It reveals no more about the secret than the handshake does.
     let identity: [UInt8]
     let key: [UInt8]
 

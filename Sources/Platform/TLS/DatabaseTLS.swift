@@ -1,20 +1,20 @@
 package import EventLoop
 import Synchronization
 
-/// TLS from the node to its private database, for accounts that require TLS. The server sees only the node's connection, so that connection
-/// must meet the account's requirements in the same way as the client's.
+/// TLS from the node to its private database, for accounts that require TLS. MariaDB checks an account's REQUIRE clause against the node's
+/// connection, so that connection must have the same TLS properties as the client's connection to the node.
 ///
-/// The server checks a certificate's subject and issuer, so the node issues one with the client's names from its own CA.
+/// MariaDB checks a certificate's subject and issuer, so the node's own CA issues a certificate with the client's subject and issuer.
 package final class DatabaseTLS: Sendable {
     private static let cachedContextsMax = 256
 
     private let authority: TLSIdentity
     private let isTrustedByServer: Bool
-    /// The server's key and certificate.
+    /// The key and certificate of the MariaDB server.
     package let server: TLSIdentity
     private let contexts = Mutex<[NegotiatedTLS: TLSContext]>([:])
 
-    /// - Parameter isBelieved: whether the server trusts the node's CA. Otherwise it would refuse the certificates, so none is presented.
+    /// - Parameter isTrustedByServer: whether MariaDB trusts the node's CA. If false, the node presents no client certificates.
     package init(isTrustedByServer: Bool) throws(TransportError) {
         self.isTrustedByServer = isTrustedByServer
         authority = try TLSIdentity.make("ddbnode", .authority)

@@ -32,16 +32,16 @@ package final class Encryption: Sendable {
         var expiry: Int?
     }
 
-    /// How long the next method is used for a node after one has failed.
+    /// How long the node uses the next connect method for a peer after a TLS failure with that peer.
     private static let fallbackMs = 10_000
 
     private let state = Mutex(State())
-    /// The fallback method for each node that the first method did not reach, by address.
+    /// For each peer with a recent TLS failure: the index of the connect method to use instead of the first, and until when.
     private let fallbacks = Mutex<[String: (method: Int, untilMs: Int)]>([:])
 
     /// - Parameters:
     ///   - secrets: nil if nodes communicate in plaintext.
-    ///   - isRequired: whether to refuse nodes without TLS, such as those of earlier versions.
+    ///   - isRequired: whether to refuse nodes that connect without TLS.
     package init(_ secrets: Secrets?, isRequired: Bool) { use(secrets, isRequired: isRequired) }
 
     /// Replaces the secrets. Existing connections are not affected.
@@ -97,17 +97,16 @@ package final class Encryption: Sendable {
         return secrets.all.first { ClusterKey(secret: $0) == key } ?? secrets.current
     }
 
-    /// All currently valid secrets.
     package var secrets: [[UInt8]] { state.withLock { $0.secrets?.all ?? [] } }
 
-    /// Whether a peer on this channel may claim to be a node. It must still authenticate by other means.
+    /// Whether the channel meets the TLS policy for connections between nodes. The peer must still authenticate afterwards.
     package func admits(_ channel: Channel) -> Bool {
         state.withLock { $0.secrets == nil || !$0.isRequired } || channel.transport?.isNode ?? false
     }
 
     // MARK: Clients
 
-    /// Applies the settings to new client connections, or disables TLS for them if nil. If it throws, the previous settings remain.
+    /// Applies the settings to new client connections. Nil disables TLS for clients. If this throws, the previous settings remain.
     package func serve(_ clients: ClientTLS?) throws(TransportError) {
         let context = try Self.incoming(clients, state.withLock(\.secrets))
         let expiry = clients.map { time(nil) + $0.identity.secondsLeft }
@@ -119,7 +118,7 @@ package final class Encryption: Sendable {
 
     package var servesClients: Bool { state.withLock { $0.clients != nil } }
 
-    /// Whether the client's connection satisfies the TLS requirement. Local sockets are exempt because they cross no network.
+    /// Whether the client uses TLS or does not have to. Unix sockets are exempt because they cross no network.
     package func lets(_ channel: Channel) -> Bool {
         channel.transport != nil || !state.withLock({ $0.clients?.isRequired ?? false }) || channel.isLocal
     }

@@ -31,7 +31,6 @@ package final class TLSContext: @unchecked Sendable {
 
     deinit { SSL_CTX_free(pointer) }
 
-    /// Creates the transport for one connection.
     package func transport() throws(TransportError) -> any Transport { try TLSTransport(self) }
 
     // MARK: Factories
@@ -87,7 +86,8 @@ package final class TLSContext: @unchecked Sendable {
 
     // MARK: Configuration
 
-    /// TLS 1.3 cipher suites have their own names and list. That list always keeps the suite that nodes use.
+    /// Sets the allowed ciphers. OpenSSL has separate lists for TLS 1.3 (names that start with `TLS_`) and TLS 1.2. A context that accepts
+    /// nodes always keeps the suite that the pre-shared key needs.
     private func use(ciphers: String) throws(TransportError) {
         let names = ciphers.split(separator: ":")
         let (new, old) = (names.filter { $0.hasPrefix("TLS_") }, names.filter { !$0.hasPrefix("TLS_") })

@@ -32,7 +32,7 @@ package struct TLSIdentity: Sendable, Equatable {
         return found
     }
 
-    /// The time until the leaf certificate expires. Negative if it has expired.
+    /// Refers to the leaf certificate, and is negative if it has expired.
     package var secondsLeft: Int { (try? Certificate.all(in: certificates).first?.secondsLeft) ?? -1 }
 
     // MARK: Generating certificates
@@ -43,7 +43,6 @@ package struct TLSIdentity: Sendable, Equatable {
         /// A server with these host names and addresses.
         case server([String])
         case client
-        /// A certificate authority.
         case authority
     }
 

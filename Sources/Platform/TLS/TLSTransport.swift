@@ -11,11 +11,10 @@ final class TLSTransport: Transport {
     /// Whether the peer proved in the handshake that it knows the cluster secret.
     private(set) var isNode = false
     private(set) var agreement: NegotiatedTLS?
-    /// The pre-shared key that this connection uses.
     private(set) var key: ClusterKey?
     private var input = UnsafeRawBufferPointer(start: nil, count: 0)
     private var output: [UInt8] = []
-    /// The PSK identity, kept alive because OpenSSL reads it after the callback returns.
+    /// A copy of the identity that outlives `offerPSKCallback`, because OpenSSL reads it after the callback returns.
     private var offeredIdentity: UnsafeMutablePointer<UInt8>?
 
     init(_ context: TLSContext) throws(TransportError) {
@@ -68,8 +67,8 @@ final class TLSTransport: Transport {
         return DecryptedBytes(count: count, isLast: false)
     }
 
-    /// Clears this thread's OpenSSL error queue, so that stale errors are not blamed on the next call. Peeking is much cheaper than
-    /// clearing.
+    /// Clears this thread's OpenSSL error queue, so that stale errors are not blamed on the next call. Checks for an empty queue first,
+    /// which is much cheaper than clearing.
     private static func clearErrors() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
 
     func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
@@ -122,7 +121,7 @@ final class TLSTransport: Transport {
         return certificate.commonName
     }
 
-    /// The digest of the trust settings that last verified the peer's certificate.
+    /// The `trustStoreDigest` of the context that last verified the peer's certificate.
     private lazy var trusted = context.trusted
 
     /// Whether the context `new` would also accept the peer's certificate.
@@ -153,7 +152,7 @@ final class TLSTransport: Transport {
     /// TLS_AES_128_GCM_SHA256
     private static let cipher: [UInt8] = [0x13, 0x01]
 
-    /// Wraps the key in a session, as if it were resumed from an earlier connection.
+    /// Wraps the key in an SSL_SESSION, because OpenSSL treats a pre-shared key as a resumed session.
     private static func session(_ ssl: OpaquePointer?, _ key: ClusterKey) -> OpaquePointer? {
         guard let session = SSL_SESSION_new(), let cipher = SSL_CIPHER_find(ssl, cipher) else { return nil }
         guard SSL_SESSION_set1_master_key(session, key.key, key.key.count) == 1, SSL_SESSION_set_cipher(session, cipher) == 1,
@@ -182,7 +181,7 @@ final class TLSTransport: Transport {
     static let findKey: SSL_psk_find_session_cb_func = { ssl, identity, count, session in
         session?.pointee = nil
         guard let this = transport(of: ssl) else { return 0 }
-        // OpenSSL calls this for each offered key until one is usable, so discard the result for an earlier, skipped key.
+        // OpenSSL calls this callback for each key that the peer offers, until one is usable. Discard the result of any earlier call.
         (this.isNode, this.key) = (false, nil)
         let wanted = UnsafeBufferPointer(start: identity, count: count)
         guard let key = this.context.keys.first(where: { $0.identity.elementsEqual(wanted) }) else { return 1 }
