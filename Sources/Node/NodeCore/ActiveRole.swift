@@ -4,21 +4,21 @@ package import EventLoop
 
 /// The operations that a master, a slave and a witness have in common. `NodeRole` says which of them a node is.
 @LoopActor package protocol ActiveRole: AnyObject {
-    /// The rules that apply to clients' statements.
+    /// The role that determines which statements clients may run.
     var role: Role { get }
 
     /// Configures the database for the role. `done` receives an error message, or nil once clients may be served.
     func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void)
     func databaseIsDown()
-    /// Called when the database cannot start. Returns true if the role handles that.
+    /// Called when the database cannot start. Returns true if the role handles the failure, and false if the node must exit.
     func databaseFailed(_ why: String) -> Bool
-    /// The error for clients that cannot be served, if the role knows a more specific one than the node.
+    /// A role-specific error for clients while the node cannot serve them. Nil selects the node's general error.
     var notReady: ReplyError? { get }
 
     /// Takes over a connection that began with `.link`. `rest` is the data after that line.
     func linkArrived(_ channel: Channel, rest: [UInt8])
 
-    /// The error for a write that could not reach a quorum now.
+    /// The error for writes while too few nodes are reachable for a quorum, and nil otherwise.
     var writeRefusal: ReplyError? { get }
     /// Finds the position that a linearizable read must see if it arrives now.
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void)

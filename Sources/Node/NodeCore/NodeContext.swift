@@ -18,14 +18,14 @@ package import Telemetry
     package let log: NodeLog
     package private(set) var settings: NodeSettings
     package let directory: NodeDirectory
-    /// The address advertised to clients and other nodes.
+    /// The address at which clients and other nodes reach this node.
     package let address: String
     package var membership: Membership
     package let encryption: Encryption
     package let database: LocalDatabase
     package let replicationLog: ReplicationLog
     package var isStopping = false
-    /// The server settings that must be equal on all nodes. It is empty until the database has been up.
+    /// The MariaDB settings that must be equal on all nodes. Empty until the database has started for the first time.
     package var layout: [String: String] = [:]
     package var measures = NodeCounters()
     /// The certificate chain presented to clients, as PEM. Nil until it is loaded.
@@ -49,12 +49,12 @@ package import Telemetry
 
     package var isWitness: Bool { settings.role == .witness }
 
-    /// The target of the node's own database connections. Nil while the database is down.
+    /// The address and account for the node's own database connections. Nil while the database is down.
     package var administrator: DatabaseTarget? { database.administrator }
     package var applied: AppliedPosition { database.applied }
     package var probe: DatabaseProbe { database.probe }
 
-    /// Returns the handshake frame for a new link, with an empty proof.
+    /// Returns the handshake frame for a new connection to another node. Its authentication proof is still empty.
     package func hello() throws -> Frame.Hello {
         Frame.Hello(
             cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: address,
@@ -85,7 +85,7 @@ package import Telemetry
             copies: { acks.copies(voters: $0) })
     }
 
-    /// Disables restarts of a crashed database if another node can take over, so that crash recovery does not decide pending commits.
+    /// With automatic failover, keeps a crashed database down. Its crash recovery could otherwise commit transactions that lack a quorum.
     package func neverRestartDatabase() { if hasAutomaticFailover { database.server?.neverRestart() } }
 
     /// Encrypts an outgoing connection to another node.
@@ -93,7 +93,7 @@ package import Telemetry
     /// Whether this channel meets the encryption requirements for traffic between nodes.
     package func admits(_ channel: Channel) -> Bool { encryption.admits(channel) }
 
-    /// Whether commits wait for other nodes. If so, a pending commit must not be interrupted, because the database would complete it.
+    /// While this is true, a waiting commit must not be interrupted, because the database would then complete it without a quorum.
     package var commitsWait: Bool { applied.limit != nil }
 
     /// The values that must match this node's entry in the member list.
@@ -110,7 +110,7 @@ package import Telemetry
         log.record("the cluster's secret was changed", ["former": settings.cluster.formerSecretFile == nil ? "refused" : "accepted, too"])
     }
 
-    /// Loads the certificate for new client connections. If it is unusable, the previous one stays in use.
+    /// Loads the certificate for new client connections. If the new certificate is unusable, the previous one stays in use.
     package func loadCertificates(_ settings: TLSSettings) throws(ClientCertificates.Problem) {
         let clients = try ClientCertificates.load(settings, in: directory.path, address: address)
         do throws(TransportError) { try encryption.serve(clients) } catch {

@@ -3,18 +3,16 @@ package import Consensus
 package import NodeConfig
 package import StatementGate
 
-/// The node state that client sessions need. Each loop has a copy that is replaced as a whole, so it never changes while a session reads
-/// it.
+/// The node state that client sessions need. Each event loop has its own copy, so the state never changes while a session reads it.
 package struct NodeFacts: Sendable, Equatable {
     package var settings: NodeSettings
     package var id: NodeID
     /// The UUID of the data directory, which identifies the node within its cluster.
     package var uuid: String
-    /// The advertised address.
     package var address: String
     /// The endpoints for MySQL clients.
     package var endpoints = EndpointVariables()
-    /// The rules that apply to clients' statements.
+    /// The role that determines which statements clients may run.
     package var role = Role.slave
     /// The role that is reported to clients.
     package var reportedRole = ReportedRole.slave
@@ -23,13 +21,13 @@ package struct NodeFacts: Sendable, Equatable {
     package var epoch = Epoch(rawValue: 0)
     /// The master's address, if this node knows it.
     package var masterAddress: NodeAddress?
-    /// Whether reads work, which the error for a failed write then mentions.
+    /// Whether this node can serve reads. If so, the error message for a failed write says that reads still work.
     package var servesReads = false
     /// The reason why there is no master to forward writes to.
     package var noMasterReason = ""
     /// The error for clients' statements. Nil while they can run.
     package var notReady: ReplyError?
-    /// Whether clients have been served before. Only then do their statements wait for a new master.
+    /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
     package var wasReady = false
     /// The error for all requests about data, on a witness or a removed node.
     package var dataRefusal: ReplyError?
@@ -42,7 +40,6 @@ package struct NodeFacts: Sendable, Equatable {
     /// The version that the database reports, once it is known.
     package var databaseVersion = ""
     package var configuration = Configuration.unknown
-    /// The nodes that were removed from the cluster.
     package var removed: [NodeID] = []
     /// The value of `AppliedPosition.term` when these facts were collected.
     package var appliedTerm = 0

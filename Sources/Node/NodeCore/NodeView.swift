@@ -1,11 +1,11 @@
 package import EventLoop
 
-/// A client loop's view of its node, which runs on another loop.
+/// Gives an event loop that serves clients access to the node, which runs on a different event loop.
 package final class NodeView {
     package typealias Reply<Value> = @LoopActor @Sendable (Value) -> Void
 
     package let loop: EventLoop
-    /// The facts are replaced as a whole, between two turns of the loop.
+    /// A copy of the node's state. It is replaced as a whole, between two iterations of `loop`.
     package var facts: NodeFacts
     private let publishFacts: @LoopActor @Sendable () -> Void
 
@@ -14,7 +14,7 @@ package final class NodeView {
         (self.loop, self.facts, self.publishFacts) = (loop, facts, publishFacts)
     }
 
-    /// Runs `request` on the node's loop and `done` on this one. By then `facts` are at least as recent as the reply.
+    /// Runs `request` on the node's event loop, then `done` on `loop`. When `done` runs, `facts` is at least as recent as the reply.
     package func ask<Value: Sendable>(
         _ request: @escaping @LoopActor @Sendable (@escaping Reply<Value>) -> Void, done: @escaping (Value) -> Void
     ) {

@@ -1,6 +1,6 @@
 package import EventLoop
 
-/// Maintains the recorded outcomes of transactions that have IDs, on a master.
+/// Maintains, on a master, the table that records the outcome of each transaction to which a client gave an ID.
 @LoopActor package protocol TransactionIDKeeper: AnyObject {
     /// Call this before the node serves as master. `done` receives an error message, or nil on success.
     func readTime(_ done: @escaping @LoopActor (String?) -> Void)

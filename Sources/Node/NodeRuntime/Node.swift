@@ -81,7 +81,7 @@ import SystemIO
     }
 
     private func tickLater() {
-        // The timer keeps the node alive for as long as its process runs.
+        // The timer's strong reference keeps this `Node` alive for as long as the process runs.
         context.loop.after(milliseconds: Self.tickMs) { [self] in
             guard !context.isStopping else { return }
             clients.tick()
@@ -164,7 +164,7 @@ extension Node: MasterDelegate {
     func checkMasterFitness() { roles.unfitMaster.look() }
     func giveWay(to rival: NodeID) { roles.giveWay(to: rival) }
 
-    /// If other nodes can take over, this one has resigned already.
+    /// Exits the process, unless this node has already resigned as master, which it does if other nodes can take over.
     func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {
         guard isLeading(as: master) else { return }
         fail("this node can't be master: \(problem.explanation); check that the data directory has space and belongs to the user that runs ddbnode")

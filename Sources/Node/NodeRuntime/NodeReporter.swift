@@ -20,13 +20,13 @@ import Snapshots
 import StatementGate
 import Telemetry
 
-/// Describes the node: to its sessions (`facts`), to operators (`status`, `health`) and to monitoring (`report`).
+/// Describes the node: to its sessions (`facts`), to operators (`statusFields`, `health`) and to monitoring (`report`).
 @LoopActor final class NodeReporter {
-    /// The addresses at which drivers and browsers reach the node. The process sets them once it listens.
+    /// The addresses at which MySQL and HTTP clients reach the node. They are set once the listeners are open.
     var mysqlAddress: NodeAddress?, httpAddress: NodeAddress?
     /// The values that clients see for server variables such as `socket` and `port`.
     var endpoints = EndpointVariables()
-    /// A message for `health`, if an HTTP address is bound and not served.
+    /// A message for `health`, if the HTTP port was bound but accepting connections on it could not be started.
     var httpProblem: String?
     private unowned let node: Node
     private let context: NodeContext
@@ -52,7 +52,7 @@ import Telemetry
     var facts: NodeFacts {
         var facts = NodeFacts(settings, id: context.id, uuid: context.directory.state.uuid, address: context.address)
         (facts.role, facts.reportedRole, facts.roleChanges) = (roles.current.statementRole, roles.reportedRole, roles.changes)
-        // A master that steps down still answers its waiting requests when the election is in the next epoch already.
+        // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
         (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, noMasterReason)
         (facts.notReady, facts.wasReady, facts.writeRefusal) = (node.notReady, node.database.wasReady, roles.current.active?.writeRefusal)
@@ -140,7 +140,7 @@ import Telemetry
         return all.isEmpty ? nil : all.joined(separator: " ")
     }
 
-    /// The problems that do not depend on the node's role, each in whole sentences.
+    /// Each problem is written in whole sentences.
     private var problems: [String] {
         let cluster: [String?] = [node.members.problem, clients.common.shortageMessage, node.database.watch.problem, roles.search.problem]
         let services: [String?] = [
@@ -150,7 +150,7 @@ import Telemetry
         return (cluster + services + node.database.problems + rest).compactMap { $0 }
     }
 
-    /// A disk that is full already is reported by `roleHealth`.
+    /// Warns of low disk space. `roleHealth` reports a disk that is already full.
     private var diskWarning: String? {
         guard let space = context.probe.space, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.trouble == nil else {
             return nil
@@ -168,7 +168,7 @@ import Telemetry
             return .problem("This master is unhealthy: \(trouble.explanation). \(next)")
         }
         guard let notReady = node.notReady else { return roles.current.active?.health ?? .problem("Starting.") }
-        // The role may know what the node is waiting for.
+        // The role's health message may say what the node is waiting for.
         let detail = !roles.isMaster || context.commitsWait ? roles.current.active?.health.text : nil
         return .problem(["Not serving: \(notReady.text).", detail].compactMap { $0 }.joined(separator: " "))
     }
@@ -205,7 +205,7 @@ extension NodeReporter: MonitoredNode {
         return report
     }
 
-    /// Replaces a wildcard host by the node's advertised one.
+    /// Returns the address as text, with a wildcard host replaced by the node's advertised host.
     private func reachable(_ address: NodeAddress) -> String {
         NodeAddress(host: address.isWildcard ? NodeAddress(context.address)?.host ?? address.host : address.host, port: address.port).description
     }

@@ -22,7 +22,7 @@ package enum BinlogError: Error, Equatable, CustomStringConvertible {
     case outsideGroup(EventType)
     /// The next group or file began before this group ended. The writer crashed, or bytes are missing.
     case groupInterrupted(GTID)
-    /// The transaction does not directly follow the position, so transactions are missing.
+    /// The GTID does not directly follow the position `after`, so transactions are missing.
     case gap(GTID, after: Position)
     /// An incident event reports that the writer lost events.
     case incident

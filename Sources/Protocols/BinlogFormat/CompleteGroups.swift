@@ -9,7 +9,7 @@ package struct CompleteGroups: Sendable {
     }
 
     package private(set) var groups: [Group] = []
-    /// The number of bytes consumed: up to the end of the last complete transaction, plus any following events outside a transaction.
+    /// The offset after the last complete transaction, or after any events outside a transaction that follow it.
     package private(set) var end = 0
 
     /// Parses up to the first incomplete event. Throws if the bytes are not valid events.

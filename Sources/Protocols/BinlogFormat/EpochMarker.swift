@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The first transaction of an epoch. A new master appends it to its journal before its database has applied the earlier entries.
+/// The first transaction of an epoch (one master's term). A new master appends it to its journal before applying the earlier entries.
 ///
 /// It is an ordinary transaction that writes a row to `ddbnode.epochs`, so every database applies and logs it. As with Raft's no-op entry,
 /// everything before it is committed once a quorum has stored it.

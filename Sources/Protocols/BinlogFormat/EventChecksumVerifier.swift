@@ -1,13 +1,12 @@
 /// Verifies the checksum of an event that arrives in chunks.
 package struct EventChecksumVerifier: Sendable {
-    /// The number of the event's bytes that have not arrived yet.
     package private(set) var left: Int
     private var sum: UInt32 = 0
     private var stored: UInt32 = 0
 
     package init(eventBytes: Int) { left = eventBytes }
 
-    /// Adds the next chunk, which must not be longer than `left`.
+    /// Adds the next chunk, which must not be longer than `remainingBytes`.
     package mutating func take(_ piece: UnsafeRawBufferPointer, _ checksum: Checksum) {
         let summed = min(piece.count, max(0, left - checksumBytes))
         sum = checksum(sum, UnsafeRawBufferPointer(rebasing: piece[..<summed]))

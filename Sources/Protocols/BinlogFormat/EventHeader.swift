@@ -7,7 +7,7 @@ package struct EventHeader: Sendable, Equatable {
     /// The writer's Unix time in seconds; 0 in artificial events.
     package let timestamp: UInt32
     package let type: EventType
-    /// The `server_id` of the server that wrote it.
+    /// The `server_id` of the server that wrote the event.
     package let serverID: UInt32
     /// The event's declared length, including header and checksum. It is not validated until `checkLength` is called.
     package let eventBytes: Int

@@ -68,7 +68,7 @@ package struct EventType: RawRepresentable, Hashable, Sendable {
         }
     }
 
-    /// Whether the event only supplies context for the next one, and so never ends a standalone group.
+    /// Such an event never ends a standalone group.
     var preparesNext: Bool {
         switch self {
         case .intvar, .rand, .userVar, .tableMap, .annotateRows, .beginLoadQuery, .appendBlock: true

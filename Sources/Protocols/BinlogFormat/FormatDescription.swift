@@ -31,11 +31,10 @@ package struct FormatDescription: Sendable, Equatable {
         serverVersion = String(decoding: event[Self.serverVersionRange].prefix { $0 != 0 }, as: UTF8.self)
     }
 
-    /// The event as sent to a replica that starts from scratch. The in-use flag, which the checksum excludes, is cleared because replicas
-    /// reject it.
+    /// The event with its in-use flag cleared, because replicas reject that flag. The checksum does not cover the flag.
     package var served: [UInt8] { Self.notInUse(bytes) }
 
-    /// Returns the event as sent to a resuming replica, with the in-use flag and the creation time cleared.
+    /// Returns the event with the in-use flag and the creation time cleared.
     ///
     /// A creation time would make the replica assume that the server has restarted, and drop its replicated temporary tables.
     package func resumed(_ checksum: Checksum) -> [UInt8] {

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The first event of a group, with the group's GTID and the flags that determine how it ends.
+/// The first event of an event group (one transaction or standalone statement). It has the GTID, and flags that say how the group ends.
 ///
 /// Source: https://mariadb.com/kb/en/gtid_event/
 package struct GTIDEvent: Sendable, Equatable {

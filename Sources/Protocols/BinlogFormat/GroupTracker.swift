@@ -31,8 +31,8 @@ package struct GroupTracker: Sendable {
     /// Discards the open group. Call this when the stream restarts.
     package mutating func reset() { openGroup = nil }
 
-    /// Classifies an event, given whole with its checksum or as a prefix of at least `headBytesMin` bytes. The result holds once it is
-    /// complete.
+    /// Classifies an event, given whole with its checksum or as a prefix of at least `prefixBytesMin` bytes. For a prefix, the result
+    /// applies only once the rest of the event has arrived.
     ///
     /// Throws if the event is malformed, out of place or an incident. On `groupInterrupted` the open group is discarded, and the
     /// interrupting event is not processed.
@@ -55,7 +55,7 @@ package struct GroupTracker: Sendable {
         case .heartbeat, .binlogCheckpoint:
             return .ignored(header.type)
         case .rotate, .stop, .gtidList, .startEncryption:
-            // A dump's artificial events depend on the reader's position, not on transaction boundaries.
+            // A dump inserts artificial events wherever the reader starts, so they may occur inside a group.
             if !header.isArtificial { try expectBetweenGroups() }
             return .ignored(header.type)
         case .incident:

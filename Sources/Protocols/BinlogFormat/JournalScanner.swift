@@ -24,7 +24,7 @@ package struct JournalSummary: Sendable, Equatable {
     package var first: GTID?
     /// The last complete group.
     package var last: GTID?
-    /// The last complete group of each run of consecutive groups from one server, in order.
+    /// One GTID for each run of consecutive transactions with the same server ID: the run's last complete one. The runs are in file order.
     package var runs: [GTID] = []
     /// The group that has started but not ended.
     package var openGroup: GTID?
@@ -37,7 +37,7 @@ package struct JournalSummary: Sendable, Equatable {
     /// The last complete group in domain 0.
     private var lastOfCluster: GTID?
 
-    /// The position in domain 0 that the next transaction must follow, or nil if neither a group nor the GTID list has supplied one.
+    /// The position in GTID domain 0 that the next transaction must follow. Nil until a transaction or the GTID list has been read.
     fileprivate var before: Position? {
         if let lastOfCluster { return Position(lastOfCluster) }
         return initialGTIDState.map { Position($0.filter { $0.domain == 0 }.max { $0.sequence < $1.sequence }) }
@@ -53,7 +53,7 @@ package struct JournalSummary: Sendable, Equatable {
 
 /// Verifies the checksums and group boundaries of a journal or binlog file, which is fed in chunks of any size.
 ///
-/// Buffers at most `headBytesMax` bytes of any event. A truncated file is not a fault, even if it ends inside an event: see
+/// Buffers at most `prefixBytesMax` bytes of any event. A truncated file is not a fault, even if it ends inside an event: see
 /// `JournalSummary.validBytes`. After a fault, `summary` describes the valid data before it.
 package struct JournalScanner: Sendable {
     /// The maximum buffered prefix of an event. Format descriptions and GTID lists must fit in it.
@@ -121,7 +121,7 @@ package struct JournalScanner: Sendable {
         if sum.left == 0 { try complete(header) }
     }
 
-    /// Buffers input until `head` has `count` bytes. Returns true once it does.
+    /// Buffers input until `eventPrefix` has `count` bytes. Returns true once it does.
     private mutating func hold(_ rest: inout UnsafeRawBufferPointer, upTo count: Int) -> Bool {
         let piece = rest.prefix(count - head.count)
         head.append(contentsOf: piece)
@@ -179,7 +179,7 @@ package struct JournalScanner: Sendable {
         return try withHead { head throws(BinlogError) in try tracker.received(header, head: head) }
     }
 
-    /// Calls `head.withUnsafeBytes` with a closure that throws a typed error.
+    /// Calls `eventPrefix.withUnsafeBytes` with a closure that throws a typed error.
     private func withHead<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(BinlogError) -> Value {
         try head.withUnsafeBytes { bytes in Result { () throws(BinlogError) in try body(bytes) } }.get()
     }

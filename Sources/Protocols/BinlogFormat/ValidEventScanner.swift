@@ -10,8 +10,7 @@ package struct ValidEventScanner: Sendable {
 
     package init(checksum: @escaping Checksum) { self.checksum = checksum }
 
-    /// Returns the offset of the first valid event that starts in the first `places` bytes and ends within `bytes`, or nil if there is
-    /// none.
+    /// Returns the offset of the first valid event that lies wholly within `bytes`, or nil. Only offsets below `places` are tried.
     package func first(in bytes: UnsafeRawBufferPointer, places: Int) -> Int? {
         (0..<min(places, bytes.count)).first { isValid(UnsafeRawBufferPointer(rebasing: bytes[$0...])) }
     }

@@ -2,11 +2,11 @@ package import ClusterModel
 
 /// The client side of a binlog dump, on a connection that is authenticated and has run `setupStatements`.
 ///
-/// Idle → (started) → registering → (OK) → dumping → over.
+/// States: idle → `started()` → registering → (OK packet) → dumping → ended.
 ///
 /// Sources: https://mariadb.com/kb/en/com_register_slave/ https://mariadb.com/kb/en/com_binlog_dump/
 package struct BinlogDump: Sendable {
-    /// The driver's next action, at the start or after a packet.
+    /// What the code that owns the connection must do next.
     package enum Action: Equatable, Sendable {
         /// Write these complete packets.
         case send([UInt8])

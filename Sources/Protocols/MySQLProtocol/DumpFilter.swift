@@ -7,7 +7,7 @@ package import ClusterModel
 package struct DumpFilter: Sendable {
     package enum Verdict: Equatable, Sendable {
         case send
-        /// Hold the event until the next verdict, which is `send` or `drop` and applies to both events.
+        /// Buffer this event until the next event's verdict. That verdict is `send` or `drop`, and applies to both events.
         case hold
         case drop
     }

@@ -33,7 +33,7 @@ package struct LoginExchange: Sendable {
         case send([UInt8])
         /// Send the first packet in plaintext, perform the TLS handshake, then send the second.
         case sendSecurely([UInt8], [UInt8])
-        /// The server sent an `AuthSwitch` request or more plugin data. Respond with `answer`.
+        /// The server sent an `AuthSwitch` request or more plugin data. Respond with `frameAuthResponse`.
         case ask([UInt8])
         case accepted(ServerStatus)
         case refused(ERRPacket)

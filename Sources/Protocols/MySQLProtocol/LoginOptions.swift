@@ -2,13 +2,13 @@
 package struct LoginOptions: Hashable, Sendable {
     /// Statements report the rows matched instead of the rows changed (CLIENT_FOUND_ROWS).
     package var countsFoundRows = false
-    /// The client sends files for LOAD DATA LOCAL.
+    /// Whether the client can send files for LOAD DATA LOCAL.
     package var sendsFiles = false
     /// Spaces are allowed between a function name and its parenthesis (CLIENT_IGNORE_SPACE).
     package var ignoresSpace = false
     /// The initial collation, which also implies the character set. Nil for utf8mb4's default collation.
     package var collation: String?
-    /// The session's initial `sql_mode`, set only if the server's default has changed since.
+    /// The default `sql_mode` at the time of the login. Nil unless the server's default has changed since then.
     package var sqlMode: String?
 
     package init(countsFoundRows: Bool = false, sendsFiles: Bool = false, collation: String? = nil) {

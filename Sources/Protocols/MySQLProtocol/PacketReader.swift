@@ -48,7 +48,6 @@ package struct PacketReader: Sendable {
     /// The bytes received so far of a multi-packet payload.
     private var gathered: [UInt8] = []
     private var isGathering = false
-    /// The payload that is currently being delivered in chunks.
     private var partial: PartialPayload?
 
     private struct PartialPayload {
@@ -118,7 +117,7 @@ package struct PacketReader: Sendable {
         return deliverChunk(PartialPayload(packetBytes: count, left: count, bytes: count), isFirst: true, body)
     }
 
-    /// A non-generic `nextPiece` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is
+    /// A non-generic `nextChunk` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is
     /// ready.
     package mutating func deliverNextChunk(wholeBytesMax: Int, _ body: (PayloadChunk) -> Void) throws(PacketError) -> Bool {
         try nextPiece(wholeBytesMax: wholeBytesMax, body) != nil
@@ -139,7 +138,7 @@ package struct PacketReader: Sendable {
         }
     }
 
-    /// Decodes the header at `start`, or returns nil if it is incomplete. `gathered` counts the earlier bytes of the same payload.
+    /// Decodes the header at `readOffset`, or returns nil if it is incomplete. `gathered` counts the earlier bytes of the same payload.
     private func nextLength(after gathered: Int) throws(PacketError) -> (bytes: Int, sequence: UInt8)? {
         guard buffer.count - start >= Packet.headerBytes else { return nil }
         let bytes = Int(buffer[start]) | Int(buffer[start + 1]) << 8 | Int(buffer[start + 2]) << 16
@@ -154,7 +153,7 @@ package struct PacketReader: Sendable {
         var end: Int { payload.upperBound }
     }
 
-    /// Returns the header at `start` if the whole packet is buffered.
+    /// Returns the header at `readOffset` if the whole packet is buffered.
     private func nextHeader() throws(PacketError) -> Header? {
         guard let (bytes, sequence) = try nextLength(after: gathered.count) else { return nil }
         let payload = start + Packet.headerBytes
@@ -162,7 +161,7 @@ package struct PacketReader: Sendable {
         return Header(payload: payload..<payload + bytes, sequence: sequence)
     }
 
-    /// Frees consumed bytes. This costs nothing if all are consumed; otherwise it happens only if it frees at least as much as it moves.
+    /// If unread bytes remain, the buffer is compacted only when that frees at least as many bytes as it moves.
     private mutating func reclaim() {
         if start == buffer.count {
             if buffer.capacity > Self.retainedBytesMax { buffer = [] } else { buffer.removeAll(keepingCapacity: true) }

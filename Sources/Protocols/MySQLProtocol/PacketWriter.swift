@@ -38,7 +38,6 @@ package struct StreamingPacketWriter: Sendable {
     private var payloadLeft: Int
     /// The number of bytes remaining in the current packet.
     private var packetLeft = 0
-    /// Whether the current packet is the payload's last.
     private var isLast = false
 
     package init(payloadBytes: Int) { payloadLeft = payloadBytes }

@@ -1,14 +1,14 @@
 /// The server side of a connection from a MariaDB replica, up to the start of the binlog stream.
 ///
 /// Greeted → (handshake response) → [auth switch requested → (response)] → accepting commands → (COM_BINLOG_DUMP) → dumping → closed.
-/// After `startDump` the driver writes the stream itself, but continues to pass in the replica's packets.
+/// After `startDump` the caller writes the stream itself, but continues to pass in the replica's packets.
 ///
 /// Supports the I/O thread of MariaDB 10.6 and later with GTIDs. The replica must not request TLS
 /// (`master_ssl=0`, and from 11.4 on `master_ssl_verify_server_cert=0`).
 ///
 /// Source: https://mariadb.com/kb/en/5-slave-registration/
 package struct ReplicaSession: Sendable {
-    /// An action for the driver, which must perform actions in order.
+    /// An action for the code that owns the connection, which must perform actions in order.
     package enum Action: Equatable, Sendable {
         /// Write these complete packets.
         case send([UInt8])
@@ -46,7 +46,7 @@ package struct ReplicaSession: Sendable {
 
     /// The largest accepted payload. Pass it to the connection's `PacketReader`.
     package static let payloadBytesMax = 64 << 10
-    /// `longPassword` also signals that MariaDB's extended capabilities are not supported.
+    /// Setting `longPassword` tells the replica that MariaDB's extended capabilities are not supported.
     private static let capabilities: Capabilities = [
         .longPassword, .foundRows, .longFlag, .connectWithDatabase, .protocol41, .transactions, .secureConnection, .pluginAuth,
     ]
@@ -82,7 +82,7 @@ package struct ReplicaSession: Sendable {
     ///   - salt: 20 random bytes, none of them zero.
     ///   - masterServerID: the `server_id` reported to the replica. It must differ from the replica's own.
     package init(serverVersion: String, connectionID: UInt32, salt: [UInt8], masterServerID: UInt32, verify: @escaping Verify) {
-        // Replicas before MariaDB 11 expect the prefix on any version from 10 on.
+        // Replicas older than MariaDB 11 expect the `5.5.5-` prefix on server versions 10 and later.
         greeting = Greeting(serverVersion: "5.5.5-\(serverVersion)", connectionID: connectionID, salt: salt, capabilities: Self.capabilities)
         self.verify = verify
         systemVariables = [

@@ -7,7 +7,7 @@ package struct ReplicaVariables: Sendable {
         "master_heartbeat_period", "master_binlog_checksum", "mariadb_slave_capability", "slave_connect_state", "slave_gtid_strict_mode",
         "slave_gtid_ignore_duplicates", "slave_until_gtid", "rpl_semi_sync_slave", "slave_uuid",
     ]
-    /// This variable is never passed on: an external replica must neither delay a commit nor acknowledge one.
+    /// This variable is not replayed on the database, because an external replica must neither delay a commit nor acknowledge one.
     private static let semiSync = "rpl_semi_sync_slave"
     private static let valueBytesMax = 16 << 10
 

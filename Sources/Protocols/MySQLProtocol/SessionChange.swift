@@ -14,7 +14,6 @@ package struct SessionChange: Sendable, Equatable {
     /// Whether any session state changed, such as a variable, a temporary table or a prepared statement.
     package var hasStateChange = false
 
-    /// The complete session state information, unparsed.
     package var told: [UInt8] = []
 
     package enum Kind {

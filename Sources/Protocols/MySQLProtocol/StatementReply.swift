@@ -10,7 +10,7 @@ package struct ColumnDefinition: Sendable, Equatable {
     package let type: UInt8
     /// The protocol's flags (`UNSIGNED_FLAG`, `BINARY_FLAG`, …).
     package let flags: UInt16
-    /// 63 is `binary`: for string types, bytes rather than text.
+    /// The collation ID. For string types, 63 (`binary`) means that values are bytes rather than text.
     package let charset: UInt16
     /// The maximum length of a value, in bytes.
     package let length: UInt32
@@ -79,7 +79,7 @@ package struct StatementReply: Sendable {
         case fieldList
     }
 
-    /// CLIENT_DEPRECATE_EOF, which the handshake must request.
+    /// CLIENT_DEPRECATE_EOF. This parser works only if the handshake requested it.
     package static let neededCapability: UInt = 1 << 24
     /// The largest payload of a response: the maximum `max_allowed_packet` plus a margin.
     package static let payloadBytesMax = (1 << 30) + (1 << 20)
@@ -132,7 +132,7 @@ package struct StatementReply: Sendable {
         }
         if first == 0xff { return failed(payload) }
         var reader = PayloadReader(payload)
-        // The server sends this only if the handshake enabled local files.
+        // 0xfb requests a file for LOAD DATA LOCAL. The server sends it only if the handshake enabled local files.
         if first == 0xfb { return .wantsFile([UInt8](payload.dropFirst())) }
         guard let count = try? reader.lengthEncodedInteger(), (1...Self.columnsMax).contains(count) else { return .unintelligible }
         columnCount = Int(count)

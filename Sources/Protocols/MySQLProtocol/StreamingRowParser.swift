@@ -23,10 +23,8 @@ package struct StreamingRowParser: Sendable {
     private var fields = 0
     private var state = State.betweenFields
 
-    /// `count` is the number of fields in the row.
     package init(count: Int) { self.count = count }
 
-    /// Whether all fields have arrived.
     package var isWhole: Bool { fields == count }
 
     /// Parses the next chunk. Returns false if the bytes are not a valid row.

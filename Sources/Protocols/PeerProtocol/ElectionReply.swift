@@ -4,12 +4,11 @@ package import Consensus
 /// One row of the response to an `ElectionRequest`.
 package enum ElectionReply: Equatable, Sendable {
     case vote(VoteReply)
-    /// The responder's member list.
     case members(String)
     case standing(PeerStatus)
     /// The responder's epoch.
     case epoch(Epoch)
-    /// The in-sync set that a witness has on disk.
+    /// The set of up-to-date nodes, as a witness has stored it on disk.
     case record(InSyncRecord)
 
     package var fields: [String?] {

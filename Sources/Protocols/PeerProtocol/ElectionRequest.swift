@@ -6,15 +6,15 @@ package enum ElectionRequest: Equatable, Sendable {
     case vote(VoteRequest)
     /// The leader of this epoch asks the receiver to campaign immediately.
     case timeoutNow(Epoch)
-    /// Precedes `timeoutNow`, for the audit log: how long writes have waited, and the master's problem, or nil if an operator asked.
+    /// Sent before `timeoutNow`, for the receiver's audit log. `waitedMs` is how long writes have been delayed. `trouble` is the master's
+    /// problem, or nil if an operator requested the handover.
     case handsOver(waitedMs: UInt32, trouble: String?)
-    /// The sender leads this epoch. `byForce` means that an operator promoted it without some of the other nodes.
+    /// The sender is the leader of this epoch. `byForce` means that an operator promoted it while some voters were unreachable.
     case leads(Epoch, byForce: Bool)
     /// A newer member list.
     case members(String)
-    /// Requests the receiver's `PeerStatus`.
     case standing
-    /// The leader asks its witness to store the in-sync set.
+    /// The leader asks its witness to store the set of up-to-date nodes.
     case record(InSyncRecord)
 
     package var fields: [String?] {
@@ -98,7 +98,7 @@ extension VoteReply {
 }
 
 extension PeerStatus {
-    /// The wire format. Releases that predate `acknowledged` treat the longer row as no response, so they do not count on this node.
+    /// The wire format. A release without the `acknowledged` fields cannot parse the longer row, and treats the sender as unreachable.
     package var fields: [String?] {
         ["standing", "\(id)", "\(epoch)", leads ? "leads" : follows ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]
             + (acknowledged.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])

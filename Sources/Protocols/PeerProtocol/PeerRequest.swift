@@ -2,8 +2,8 @@ package import TableChecksums
 
 /// A request from one node to another, over a connection that began with `.peer <version>`.
 ///
-/// A request is a row of text fields whose first one names it. A node fails a request that it does not know, so a later release can add
-/// requests within one version.
+/// A request is a row of text fields, and the first field is its name. A node answers an unknown request with an error, so a later
+/// release can add requests without changing the version.
 package enum PeerRequest: Equatable, Sendable {
     case election(ElectionRequest)
     case kill(SessionKill)

@@ -1,8 +1,8 @@
 package import ClusterModel
 
-/// A request to kill a session on any node, by the connection ID that its client was greeted with.
+/// A request to kill a session on any node. The session is identified by the connection ID that its client got in the handshake.
 package struct SessionKill: Equatable, Sendable {
-    /// The cases are in order of precedence, for combining the outcomes of several loops.
+    /// When several event loops report an outcome for one request, the latest case in this list wins.
     package enum Outcome: String, Sendable, Comparable, CaseIterable {
         /// The session's node did not answer in time.
         case unanswered
@@ -19,7 +19,7 @@ package struct SessionKill: Equatable, Sendable {
         package static func < (a: Outcome, b: Outcome) -> Bool { (allCases.firstIndex(of: a) ?? 0) < (allCases.firstIndex(of: b) ?? 0) }
     }
 
-    /// Smaller IDs are those of the database's own connections.
+    /// Smaller connection IDs belong to the database's own connections.
     package static let firstID: UInt32 = 1 << 31
 
     /// A session's ID has the top bit set, then 8 bits of the node's ID and 23 bits of the session's number.
@@ -28,9 +28,8 @@ package struct SessionKill: Equatable, Sendable {
     }
 
     package let number: UInt32
-    /// Whether only the running statement is killed.
     package let isQuery: Bool
-    /// The account whose sessions may be killed. Nil means any.
+    /// Only a session of this account may be killed. Nil allows any session.
     package let user: String?
 
     package init(_ number: UInt32, isQuery: Bool, by user: String?) { (self.number, self.isQuery, self.user) = (number, isQuery, user) }

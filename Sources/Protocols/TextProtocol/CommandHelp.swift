@@ -4,7 +4,6 @@ package struct CommandHelp: Equatable, Sendable {
     package let name: String
     /// The syntax: `<x>` is a placeholder, and `[x]` is optional.
     package let usage: String
-    /// The one-line description.
     package let what: String
 
     private init(_ usage: String, _ what: String) {

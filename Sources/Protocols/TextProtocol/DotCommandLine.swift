@@ -153,7 +153,6 @@ private struct Words {
         return String(decoding: text.prefix((text.lastIndex { !$0.isBlank }.map { $0 - text.startIndex + 1 }) ?? 0), as: UTF8.self)
     }
 
-    /// Returns the command if no token is left.
     mutating func only(_ command: Command) -> DotCommandLine? { nextBytes() == nil ? .command(command) : nil }
 }
 

@@ -79,7 +79,7 @@ package struct ReplyReader: Sendable {
 
     package init(lineBytesMax: Int) { self.lineBytesMax = lineBytesMax }
 
-    /// True between replies, where the input can end without truncating one.
+    /// Whether the input could end here without truncating a reply.
     package var isAtBoundary: Bool { head == buffer.count && !isInRows }
 
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {

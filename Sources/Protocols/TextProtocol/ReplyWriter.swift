@@ -43,7 +43,7 @@ package struct ReplyWriter: Sendable {
         }
     }
 
-    /// Ends a result set with an error. Call only at a row boundary.
+    /// Call this only between rows.
     package func rowsFailed(_ error: ReplyError, into out: inout [UInt8]) {
         switch format {
         case .tsv:

@@ -35,11 +35,11 @@ package enum Command: Equatable, Sendable {
     case outcome(TransactionID)
     case help
     case quit
-    /// Switches a node's connection to the replication link. `.help` lists none of the last three commands.
+    /// Turns a connection from another node into a replication link. `.help` does not list `link`, `peer` or `forwarded`.
     case link(version: Int)
-    /// Switches a node's connection to the peer protocol.
+    /// Switches a connection from another node to the peer protocol.
     case peer(version: Int)
-    /// Begins a session that a slave forwards. Later replies are binary.
+    /// Begins a client session that a slave forwards to the master. Later replies on the connection are binary.
     case forwarded(by: NodeID, version: Int)
 }
 

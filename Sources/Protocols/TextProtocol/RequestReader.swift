@@ -10,7 +10,7 @@ package struct RequestReader: Sendable {
     private var buffer: [UInt8] = []
     /// The offset of the first unread byte in `buffer`.
     private var head = 0
-    /// There is no line feed between `head` and this offset. Avoids searching a byte twice.
+    /// There is no line feed between `readOffset` and this offset, so those bytes need not be searched again.
     private var searched = 0
     private var state = State.line
 
@@ -108,7 +108,7 @@ package struct RequestReader: Sendable {
     }
 }
 
-// Lines.
+// MARK: Lines
 extension RequestReader {
     private mutating func findLineFeed() -> Int? {
         let found = buffer.withUnsafeBytes { $0.firstLineFeed(from: searched) }
@@ -116,7 +116,7 @@ extension RequestReader {
         return found
     }
 
-    /// Parses the line `head..<end`. Returns nil for a blank line, or for a `.sql` header whose body is still to be read.
+    /// Parses the line `readOffset..<end`. Returns nil for a blank line, or for a `.sql` header whose body is still to be read.
     private mutating func readLine(to end: Int, next: Int) -> Request? {
         var end = end
         if end > head, buffer[end - 1] == .carriageReturn { end -= 1 }
@@ -186,7 +186,7 @@ extension RequestReader {
     }
 }
 
-// Bodies of `.sql`.
+// MARK: Bodies of `.sql`
 extension RequestReader {
     private enum Body {
         case incomplete
@@ -218,7 +218,7 @@ extension RequestReader {
     }
 }
 
-// The buffer.
+// MARK: Buffer
 extension RequestReader {
     private mutating func store(_ bytes: UnsafeRawBufferPointer) {
         compact()

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// Writes one result set. For each row, call `beginRow`, `field` for each column, and `endRow`. Then call `end` or `failed` once.
+/// Writes one result set. For each row, call `beginRow`, `field` for each column, and `endRow`. Then call `end` or `endWithError` once.
 ///
 /// Stores only the column types, so a result of any size can be streamed.
 package struct RowsWriter: Sendable {
@@ -43,7 +43,7 @@ package struct RowsWriter: Sendable {
 
     // MARK: Large values
 
-    /// Starts a value that is written in chunks with `part` and finished with `endField`.
+    /// Starts a value that is written in chunks with `appendFieldChunk` and finished with `endField`.
     package mutating func beginField(into out: inout [UInt8]) {
         precondition(field < forms.count, "a row has a field for each column")
         switch format {
@@ -96,6 +96,6 @@ package struct RowsWriter: Sendable {
         }
     }
 
-    /// Ends the result set with an error. The last row must be complete.
+    /// The last row must be complete.
     package func failed(_ error: ReplyError, into out: inout [UInt8]) { ReplyWriter(format: format).rowsFailed(error, into: &out) }
 }

@@ -49,6 +49,6 @@ import SystemIO
         return true
     }
 
-    /// An operator may change the master during a pause.
+    /// Moves an active pause to the new master, because an operator may change the master while failover is paused.
     func masterChanged(to master: NodeID) { if isPaused { store(pausedFor: master) } }
 }

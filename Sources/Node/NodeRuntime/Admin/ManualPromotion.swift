@@ -24,7 +24,7 @@ import SystemIO
     private static let logUnknown = ReplyError(.notReady, "this node's log is not known yet; try again")
 
     let isForced: Bool
-    /// Whether the other members have answered. This node may then campaign even if it would not do so automatically.
+    /// Whether every other member has answered or failed to. From then on this node may campaign, even without automatic failover.
     private(set) var isDeciding = false
     private unowned let node: Node
     private var done: AdminHandler.Done?
@@ -64,7 +64,7 @@ import SystemIO
         switch configuration.promotion(of: context.id, node.roles.standing, epoch: elections.epoch, standings, copies: copies, isForced: isForced) {
         case .stand: if elections.stand() { waitUntilServing() } else { finish(.failure(Self.logUnknown)) }
         case .lead(let reached, isSafe: true):
-            // The answers hold only once those nodes have voted, because they may have found a master since.
+            // A node that answered may have found a master since. So ask for votes, and count only the nodes that grant one.
             guard elections.stand() else { return finish(.failure(Self.logUnknown)) }
             dueMs = EventLoop.nowMs() + elections.electionTimeoutMs
             countVotes(reached, copies)
@@ -82,7 +82,7 @@ import SystemIO
         context.loop.after(milliseconds: Self.tickMs) { [self] in countVotes(reached, copies) }
     }
 
-    /// Leads without the unreachable voters. They become learners, and vote again once they have caught up.
+    /// The unreachable voters become learners (non-voting members), and vote again once they have caught up.
     private func lead(_ reached: Set<NodeID>, isSafe: Bool) {
         let away = configuration.voters.filter { !reached.contains($0) }
         let members = configuration.members.map { away.contains($0.id) ? $0.becoming(.learner) : $0 }

@@ -11,14 +11,14 @@ import NodeLogging
 import PeerTransport
 import SessionRuntime
 
-/// Implements `.switchover` on the master. New writes wait for as long as it exists.
+/// Implements `.switchover` on the master. New writes wait for as long as this object exists.
 ///
 ///     draining ──no write runs, and the target has the whole log──► handing over ──the target is elected──► done
 ///         └────────────────────────── timeout ───────────────────────────┴──► failed: writes continue here
 @LoopActor final class Switchover {
     private static let tickMs = 5
     private static let connectionsListedMax = 5
-    /// A transaction that has only read is ended once it has been idle this long. Many clients leave one open.
+    /// A transaction that has only read is ended after this idle time, because many clients leave such a transaction open.
     private static let idleReaderMs = 1000
 
     private unowned let node: Node
@@ -27,13 +27,13 @@ import SessionRuntime
     private let timeoutMs: Int
     private var done: AdminHandler.Done?
     private var hasHandedOver = false
-    /// The database connections whose work a change of master would break off, as of the last check.
+    /// The database connections with an open transaction or a running write, as of the last check.
     private var active: [UInt] = []
 
     init(_ node: Node, to target: Member, done: @escaping AdminHandler.Done) {
         (self.node, self.target) = (node, target)
         self.done = done
-        // Statements wait for `failover.clientWaitMs`. The other half of that time is left for the new master's takeover.
+        // Delayed statements time out after `failover.clientWaitMs`. Use half of that here, and leave half for the new master's takeover.
         timeoutMs = max(500, node.context.settings.failover.clientWaitMs / 2)
     }
 
@@ -48,7 +48,7 @@ import SessionRuntime
         guard done != nil else { return }
         guard elapsedMs < timeoutMs else { return timedOut() }
         if let trouble = node.roles.current.master?.applyTrouble(of: target.id) { return finish(.failure(MasterRole.unfit(target.id, trouble))) }
-        // The client loops learn that writes must wait before they answer this.
+        // Each client event loop has begun to delay new writes before it answers this request, so no write is missed.
         node.clients.findActiveConnections(endingReadersAfterMs: min(Self.idleReaderMs, timeoutMs / 2)) { [self] found in
             guard done != nil else { return }
             active = found

@@ -16,7 +16,7 @@ import SessionRuntime
 @LoopActor final class DatabaseSupervisor {
     private static let retryMs = 500
 
-    /// Whether clients have been served before. Only then do their statements wait for a master.
+    /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
     private(set) var wasReady = false
     private(set) var version = "-"
     private(set) lazy var memoryTables = MemoryTables(context.loop, log: context.log) { [unowned self] in
@@ -46,10 +46,9 @@ import SessionRuntime
 
     var isServing: Bool { blocked == nil }
     var notReady: ReplyError? { blocked.map { node.roles.current.active?.notReady ?? $0 } }
-    /// Messages for `health`.
     var problems: [String?] { [ownTablesProblem, tableCheck.problem] }
 
-    /// Returns false after ending the process with an error.
+    /// Creates the `DatabaseServer`. On failure, it begins to shut the node down with an error and returns false.
     func createServer() -> Bool {
         do {
             database.server = try DatabaseServer(context.loop, context.settings, directory: context.directory.path, log: context.log) { [self] in
@@ -209,7 +208,7 @@ import SessionRuntime
         if role == .master { memoryTables.spread() }
     }
 
-    /// Lets clients in. On a witness they can only ask about the cluster.
+    /// Lets clients' requests run. A witness has no database, so its clients can only ask about the cluster.
     func serveWithoutDatabase() {
         blocked = nil
         guard !wasReady else { return }
@@ -217,6 +216,6 @@ import SessionRuntime
         wasReady = true
     }
 
-    /// Makes new pooled connections use the current settings. Pinned connections stay as they are.
+    /// Makes new pooled connections use the current settings. Connections that are pinned to a session stay as they are.
     func renewClientConnections() { if isServing { node.clients.open() } }
 }

@@ -21,12 +21,12 @@ import Slave
     private unowned let node: Node
     /// The fingerprint of the node's accounts as the server created them.
     private var accountsFingerprint: String?
-    /// The result of the last comparison with it, and the number of privilege changes at that time.
+    /// The result of the last comparison with `accountsFingerprint`, and the number of privilege changes at that time.
     private var lastComparison: (changes: Int, differs: Bool)?
     private var refusedConnections: Int?
     private var foreignWrites = ForeignWrites()
     private var isChecking = false
-    /// The deviations that the last check found.
+    /// Descriptions of the wrong settings and changed accounts that the last check found.
     private var findings: [String] = []
     /// The reason why the accounts could not be read.
     private var accountsError: String?
@@ -36,7 +36,6 @@ import Slave
     private var database: LocalDatabase { node.context.database }
     private var log: NodeLog { node.context.log }
 
-    /// A message for `health`.
     var problem: String? {
         if let write = foreignWrites.found {
             return "A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."
@@ -85,18 +84,18 @@ import Slave
             do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
             if found.refusedConnections > refusedConnections ?? .max { node.clients.reportShortage(of: .databaseConnections) }
             refusedConnections = found.refusedConnections
-            // Whatever a master's database logs is replicated, whoever wrote it.
+            // A write that bypasses the node matters only on a slave. On a master it enters the binlog, and is replicated like any other.
             if required.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.looked(found.binlogState, server: required.serverID) }
             if let write = foreignWrites.found { rebuild(after: write) }
             compareAccounts { [self] accounts in
                 isChecking = false
-                // The result is void if the node's role changed meanwhile.
+                // Discard the result if the required settings changed during the check, as they do when the role changes.
                 if self.required == required { evaluate(found, accounts) }
             }
         }
     }
 
-    /// Finds out whether the node's accounts have changed. It reads them only after a change of any account.
+    /// Reports whether the node's accounts differ from their fingerprint. They are read again only after a privilege change.
     private func compareAccounts(_ done: @escaping LocalDatabase.Done<Bool>) {
         guard let accountsFingerprint else { return done(.success(false)) }
         let changes = node.clients.rights.changes
@@ -120,7 +119,7 @@ import Slave
         if findings != earlier {
             let event = "the database was changed behind the node's back"
             log.error(event, ["what": findings.joined(separator: "; ")])
-            // The audit log gets no values, because they may be SQL.
+            // The audit log gets only the variables' names, because their values may contain SQL.
             AuditLog.node.add(event, [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))])
         }
         corrections += 1
@@ -147,11 +146,11 @@ import Slave
             }
         }
         if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.gate.reconfigureDatabase() }
-        // Connections that were opened meanwhile have the wrong values.
+        // Connections that were opened while a setting was wrong have inherited the wrong value.
         node.database.renewClientConnections()
     }
 
-    /// Repairs the accounts in place first, and replaces them if that does not restore them.
+    /// Tries to repair the node's accounts in place. If they still differ from their fingerprint, it recreates them.
     private func restoreAccounts(replacing: Bool) {
         guard let server = database.server else { return }
         database.accounts.restore(of: server, replacing: replacing) { [self] result in
@@ -168,7 +167,7 @@ import Slave
         }
     }
 
-    /// No other node has the write, so the slave's database is replaced by a snapshot.
+    /// Rebuilds a slave's database from a snapshot after a write that bypassed the node, because no other node has that write.
     private func rebuild(after write: GTID) {
         let advice = database.isPrivate ? "nothing: the database is rebuilt from another node" : "run .rebuild"
         log.error(

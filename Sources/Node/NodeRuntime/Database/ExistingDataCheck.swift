@@ -8,10 +8,11 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 
-/// Runs each time the database comes up, before the node's role uses it, and deals with data that predates the log. See `LogOrigin`.
+/// Checks whether the database holds data that is older than the replication log (see `LogOrigin`). It runs each time the database starts,
+/// before the node's role uses the database.
 @LoopActor struct ExistingDataCheck {
     enum Outcome {
-        /// The role may use the database. A master's log ends at this position.
+        /// The role may use the database, whose binlog ends at this position.
         case ready(Position)
         case retry(String)
         case refused(String)
@@ -45,7 +46,7 @@ import NodeLogging
         }
     }
 
-    /// A snapshot has its data before it has its position.
+    /// While a snapshot is being installed, the database has tables but no position yet. Those tables must not be taken for foreign data.
     private var hasPendingSnapshot: Bool {
         let path = context.directory.path
         return (try? SnapshotFiles(directory: path).pending() == nil && ExternalFiles(directory: path).pending() == nil) != true
@@ -71,7 +72,8 @@ import NodeLogging
     }
 
     private func markBaseIfNeeded(at position: Position, _ serverID: UInt32, _ epoch: Epoch) {
-        // On an external server that this node has led before, sessions older than the node still log under another id.
+        // Another server ID normally means data from before the cluster. The exception is an external database that this node has been
+        // master of: sessions that were open before the node started still log under the old server ID.
         let isForeign = position.gtid?.server != serverID && (isPrivate || !context.directory.state.wrote)
         guard epoch == .first, position == .start || isForeign, !context.database.logOrigin.isComplete else { return done(.ready(position)) }
         context.database.logOrigin.markBase(serverID: serverID) { result in

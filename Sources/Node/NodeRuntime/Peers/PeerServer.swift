@@ -27,7 +27,6 @@ import Telemetry
     private var frames = FrameReader()
     private var worker: VerifyWorker?
     private var giving: SnapshotSender?
-    /// Whether the peer has authenticated.
     private(set) var hasGreeted = false
 
     init(_ node: Node, _ channel: Channel) throws(Digests.NoRandomness) {

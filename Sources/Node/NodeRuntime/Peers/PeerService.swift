@@ -52,7 +52,7 @@ import TextFrontEnd
         }
     }
 
-    /// Returns nil, and closes the connection, if the loop cannot watch it.
+    /// Returns nil, and closes the connection, if the event loop cannot register it.
     private func adopt(_ connection: Connection) -> Channel? {
         let channel = Channel(context.loop, connection)
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return nil }

@@ -7,17 +7,17 @@ import SystemIO
 enum Restart {
     private static let state = Mutex<(program: String, arguments: [String]?)>(("", nil))
 
-    /// Call this first: the executable may be replaced later, and the exit handler must run after all others.
+    /// Records the executable's path and installs the exit handler. Call this first at startup: the executable may be replaced later, and
+    /// the handler must run after all other exit handlers.
     static func prepare() {
         guard let path = realpath("/proc/self/exe", nil) else { return }
         defer { free(path) }
-        // Prefer the path from the command line, because a symbolic link in it may point to a newer release by then.
+        // Prefer the path from the command line: a symbolic link in that path may point to a newer release by the time of the restart.
         let program = CommandLine.arguments.first.flatMap { $0.contains("/") ? $0 : nil } ?? String(cString: path)
         state.withLock { $0.program = program }
         atexit { Restart.run() }
     }
 
-    /// The reason why a restart would fail, or nil.
     static var obstacle: String? {
         let program = state.withLock { $0.program }
         return access(program, X_OK) == 0 ? nil : "its program \(program) can't be run: \(SystemError("access").reason)"
@@ -28,11 +28,11 @@ enum Restart {
 
     private static func run() {
         guard case (let program, let arguments?) = state.withLock({ $0 }) else { return }
-        // Libraries open descriptors without FD_CLOEXEC.
+        // Mark all descriptors close-on-exec, because libraries open some without FD_CLOEXEC.
         for descriptor in ((try? FileIO.names(in: "/proc/thread-self/fd")) ?? []).compactMap({ Int32($0) }) where descriptor > STDERR_FILENO {
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
         }
-        // Ignored and blocked signals would stay so across `exec`.
+        // Reset the signal handling, because `exec` preserves ignored and blocked signals.
         for number in [SIGTERM, SIGINT] { signal(number, SIG_DFL) }
         var none = sigset_t()
         sigemptyset(&none)

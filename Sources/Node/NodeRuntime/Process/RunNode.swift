@@ -160,7 +160,7 @@ package func runNode(
                 return (listener, try open(settings, port: port), "127.0.0.1")
             } catch {
                 listener.close()
-                // This port's default data directory belongs to another node. The next port has a different one.
+                // This port's default data directory belongs to another node. Try the next port, which has a different directory.
                 if settings.data == nil, error.isUsage { continue }
                 throw StartProblem(explanation: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
             }
@@ -268,7 +268,6 @@ package func runNode(
         }
     }
 
-    /// Flushes the logs and exits.
     private static func end(_ code: Int32) -> Never {
         LogWriter.standardError.flush()
         AuditLog.node.flush()

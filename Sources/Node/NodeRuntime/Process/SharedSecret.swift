@@ -5,7 +5,7 @@ import NodeConfig
 import NodeLogging
 import SystemIO
 
-/// The cluster secret that one user's nodes share on one machine. The first node to start creates it.
+/// The cluster secret in a file that all nodes of one OS user on one machine share. The first node to start creates the file.
 enum SharedSecret {
     /// The reason why no secret is available, and the remedy.
     struct Problem: Error {

@@ -10,7 +10,7 @@ import Slave
 
 /// Asks the members which of them leads, while this node has no link to a master.
 ///
-/// A master announces itself to disconnected members, but it cannot find one whose address has changed.
+/// This is needed because a master cannot announce itself to a member whose address has changed.
 @LoopActor final class LeaderSearch {
     /// The search begins after this delay, because an election may be under way.
     private static let delayMs = 1000
@@ -45,8 +45,8 @@ import Slave
         let leaders = answers.compactMap { $0.value }.filter { $0.leads && $0.epoch >= elections.epoch }
         if let leader = leaders.max(by: { $0.epoch < $1.epoch }) { return elections.heardLeader(leader.id, epoch: leader.epoch) }
         for other in others where answers[other.id] == .some(nil) { elections.missed(other) }
-        // If the newest list and the longest log are on different nodes, neither can be elected, so the list is spread. The list of a
-        // master that gave way is void.
+        // Send this node's member list to the others: no node can be elected while the newest list and the longest log are on different
+        // nodes. A former master that yielded to a rival does not send its list, which is no longer valid.
         for other in others where !context.directory.state.gaveWay { elections.ask(other.id, .members(context.membership.text)) { _ in } }
         let parts = others.map { "node \($0.id) at \($0.address) " + (answers[$0.id]?.map { _ in "does not lead" } ?? "does not answer") }
         lastAnswers = parts.joined(separator: ", ")
@@ -56,7 +56,7 @@ import Slave
     /// A message for `health`. Nil if there is a master, or an election may be under way.
     var problem: String? {
         guard !node.roles.isMaster, let lastAnswers else { return nil }
-        // The master was found, and its refusal is reported instead.
+        // A master was found but refused this node's link. That refusal is reported instead.
         if case .refused? = node.roles.leaderLink?.state { return nil }
         return """
             This node finds no master: \(lastAnswers). Bring back the missing nodes, or the network to them: they may have a master that this \

@@ -14,7 +14,7 @@ import SystemIO
 
 /// Stores the member lists that this node makes or receives, and tracks whether the node belongs to its cluster.
 @LoopActor final class MembershipKeeper {
-    /// A message for `health`, if another cluster has this one's name.
+    /// A message for `health`, if another running cluster has the same name as this cluster.
     private(set) var problem: String?
     /// Whether the node started as master on an empty data directory.
     private var isBootstrapNode = false
@@ -44,13 +44,13 @@ import SystemIO
 
     /// Stores another node's list if it is newer.
     func install(_ text: String, isFromMaster: Bool) {
-        // A node has no list before it has been admitted.
+        // Ignore member lists until the master has admitted this node and assigned its ID.
         guard directory.state.id != nil else { return }
         let list = Membership.parse(text)
-        // The list of a forced promotion counts only if it comes from that master.
+        // Accept the member list of a forced promotion only from the promoted master itself.
         if let list, list.isForced, !context.membership.list.isForced, !isFromMaster { return }
         if case .master = node.roles.current {
-            // A leader keeps its own list, and steps down if this one is a later leader's.
+            // A leader keeps its own list. It steps down if the received list has a later epoch.
             if let list { node.elections.saw(list.configuration.stamp.epoch) }
             return
         }
@@ -62,14 +62,14 @@ import SystemIO
                 return log.error("the list of members could not be stored", ["error": "\(error)"])
             }
             recordListExists()
-            // The new list may have the leader's address.
+            // The new list may contain the leader's address, so try to connect again.
             if let leader = node.elections.leader, leader != context.id, node.roles.leaderLink?.isJoined == false {
                 node.roles.follow(leader, node.elections.epoch)
             }
         }
     }
 
-    /// A later start then notices if the list is missing.
+    /// Records in the node's state that a member list exists, so that a later start can detect that the list's file is missing.
     private func recordListExists() {
         do throws(SystemError) { try directory.storeListed() } catch {
             log.warning("the node cannot store that it has a list of members", ["error": "\(error)"])
@@ -85,10 +85,10 @@ import SystemIO
         return ReplyError(.removed, "node \(context.id) was removed from the cluster, so it serves no data; \(advice)")
     }
 
-    /// The removal is stored, because the cluster never admits this data directory again.
+    /// Stores that this node was removed. The removal must survive a restart, because the cluster never admits this data directory again.
     func removedByMaster() {
         guard !directory.state.isRemoved else { return }
-        // A refusal is not authenticated, so a cluster with a secret must confirm it through its member list.
+        // The master's refusal is not authenticated. So with a cluster secret, the member list must also show this node as removed.
         guard !context.hasSecret || context.membership.removed.contains(where: { $0.uuid == directory.state.uuid }) else { return }
         log.record("this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
         do throws(SystemError) { try directory.storeRemoved(true) } catch {
@@ -97,7 +97,7 @@ import SystemIO
         node.clients.tell { $0.closeMasterConnections() }
     }
 
-    /// This undoes a removal by a master that failed before any other node had its list.
+    /// Clears a stored removal. This is needed if the master that removed this node failed before another node had the new member list.
     func admittedByMaster() {
         guard directory.state.isRemoved else { return }
         log.notice("this node is a member of the cluster after all, and serves again")
@@ -108,8 +108,8 @@ import SystemIO
 
     // MARK: Accidental bootstrap
 
-    /// Handles a peer with this cluster's name and secret that expects another data directory at this address. If this node has just
-    /// bootstrapped a cluster, it did so by mistake after losing its data directory.
+    /// Handles a peer that has this cluster's name and secret, but expects a different data directory at this node's address. That happens
+    /// when this node has lost its data directory and bootstrapped a second cluster by mistake.
     func foundExistingCluster(of peer: Frame.Hello) {
         guard case .master(let master) = node.roles.current, !context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid })
         else { return }
@@ -117,7 +117,7 @@ import SystemIO
             a cluster named \(context.settings.cluster.name) runs already, and this address is one of its nodes', with another data directory: \
             node \(peer.id) at \(peer.address) says so
             """
-        // If nothing was written yet, nothing is lost by stopping.
+        // A node that has just bootstrapped and has no writes yet exits, because that loses nothing.
         guard !isBootstrapNode || node.database.wasReady && master.position > .start else {
             return node.fail(
                 """

@@ -8,7 +8,7 @@ import Slave
 
 /// The node's current role.
 @LoopActor enum NodeRole {
-    /// The node is starting, or is between master and slave while its database restarts.
+    /// The node is starting, or has stepped down as master and is restarting its database to become a slave.
     case none
     /// The node is the elected leader. It serves as master once its takeover is complete.
     case master(MasterRole)
@@ -35,7 +35,7 @@ import Slave
         }
     }
 
-    /// The rules that apply to clients' statements.
+    /// The role that determines which statements clients may run.
     var statementRole: Role { master?.role ?? .slave }
 
     var history: LogHistory? {

@@ -20,13 +20,13 @@ import Telemetry
 
 /// Owns the node's role: chooses it at startup, and changes it as the election decides.
 @LoopActor final class RoleController {
-    /// A former role is kept alive this long, because its pending callbacks refer to it without retaining it.
+    /// A former role's object is kept alive this long, because its pending callbacks refer to it without retaining it.
     private static let retirementMs = 60_000
 
     private(set) var current = NodeRole.none { didSet { node.clients.nodeChanged() } }
     /// How often the node has become master or stopped being master.
     private(set) var changes = 0 { didSet { node.clients.nodeChanged() } }
-    /// Whether a former master's database is being stopped, so that it can restart as a slave's.
+    /// Whether a former master's database is being killed, so that it can restart with a slave's settings.
     private(set) var isHalting = false
     let search: LeaderSearch
     let unfitMaster: UnhealthyMasterHandover
@@ -55,7 +55,7 @@ import Telemetry
         return context.hasAutomaticFailover ? nil : leaderLink?.address
     }
 
-    /// The database's `server_id`. A master's identifies its epoch in the log. A slave's occurs nowhere in the log.
+    /// The database's `server_id`. On a master it encodes the epoch and the node ID. On a slave it is a value that no logged transaction has.
     var serverID: UInt32 {
         (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.server : nil) ?? WriterID.idle(context.id)
     }
@@ -75,7 +75,7 @@ import Telemetry
             }
             return becomeSlave()
         }
-        // Another node may have been promoted while this one was down, and its member list may arrive with the answers.
+        // Ask the other nodes first, because one may have been promoted while this node was down. Their answers may update the member list.
         findLaterEpoch { [self] isLater in if isLater || !mayLeadUnelected { becomeSlave() } else { leadUnelected() } }
     }
 
@@ -162,11 +162,11 @@ import Telemetry
             isHalting = false
             return becomeSlave()
         }
-        // The database was not to be restarted while other nodes could take over, and now they cannot.
+        // Automatic failover had disabled restarts of the database. This node is still master, so no other node took over: restart it.
         if case .master = current { startMasterDatabase() }
     }
 
-    /// Ends a split brain. This node was promoted by force, and has no vote until its log matches that of the others' master.
+    /// Ends a split brain after this node was promoted by force. The node resigns, and does not vote until its log matches the rival master's.
     func giveWay(to rival: NodeID) {
         do throws(SystemError) { try directory.keep(gaveWay: true) } catch {
             return context.log.error(
@@ -198,7 +198,7 @@ extension RoleController: ElectionDelegate {
         case .slave(let slave):
             let replica = slave.replica
             guard replica.isLogKnown else { return nil }
-            // Until the journal is known to match the database, it may have to be reset.
+            // A journal that has not been compared with the database yet may have to be reset, so the node should not campaign with it.
             let fits = replica.isReconciled || replica.isWaitingForVerdict || replica.databaseFailure != nil
             // While failover is paused, only the master that it was paused for campaigns automatically.
             let standsByItself = context.hasAutomaticFailover && directory.state.pausedFor ?? context.id == context.id
@@ -219,7 +219,7 @@ extension RoleController: ElectionDelegate {
         node.admin.pause.masterChanged(to: context.id)
         slave.stop()
         retire(slave)
-        // The end of the log is known once everything from the last link is written or dropped.
+        // Wait until all data from the previous master is written to the journal or dropped. Only then is the end of the log known.
         slave.journal.settled { [self] in
             guard elections.isLeader, elections.epoch == epoch, current.slave === slave else { return }
             guard let master = MasterRole(node, epoch: epoch, takingOver: slave.replica) else { return elections.resign(.stopping) }
@@ -234,7 +234,7 @@ extension RoleController: ElectionDelegate {
         node.admin.switchover?.leaderChanged(to: leader)
         guard let leader else { return }
         node.admin.pause.masterChanged(to: leader)
-        // The address of a leader that is not on the list is known only from its link.
+        // If the leader is not in the member list, its address is known only from an existing replication link.
         if let member = configuration.member(leader) { leaderLink?.follow(elections.address(of: member), leader) }
         if case .slave = current { node.clients.tell { $0.masterChanged() } }
     }
@@ -244,7 +244,7 @@ extension RoleController: ElectionDelegate {
         context.log.record("no longer master", ["epoch": "\(epoch)", "why": why.reason], as: .warning)
         switch current {
         case .none, .witness: break
-        // The node lost its epoch before the takeover began.
+        // The node lost the leadership before its takeover began, so it still has its slave role.
         case .slave(let slave):
             retire(slave)
             follow(slave.replica)
@@ -257,7 +257,7 @@ extension RoleController: ElectionDelegate {
         }
     }
 
-    /// Kills the database, so that no commit that waits for a quorum can complete. It restarts as a slave's.
+    /// Kills the database, so that no commit that waits for a quorum can complete. The database then restarts with a slave's settings.
     private func fenceDatabase(_ why: StepDownReason) {
         current = .none
         changes += 1
@@ -266,7 +266,8 @@ extension RoleController: ElectionDelegate {
         context.applied.startOver()
         node.clients.tell { $0.masterChanged() }
         isHalting = true
-        // The sessions must know the reason before their connections break, and this turn may still have to sync the new epoch.
+        // Publish now, so that sessions know the reason before their database connections break. The usual publication at the end of this
+        // event loop iteration could be delayed by syncing the new epoch to disk.
         node.clients.publishNow()
         context.database.server?.halt(killing: true)
     }

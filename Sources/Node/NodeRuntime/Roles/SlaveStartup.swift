@@ -8,7 +8,7 @@ import Slave
 import Snapshots
 import SystemIO
 
-/// Prepares the journal of a node that becomes a slave. A former master first copies what its database wrote into the journal.
+/// Prepares the journal (the node's copy of the master's binlog) when a node becomes a slave. A former master first imports its own binlog.
 @LoopActor struct SlaveStartup {
     private static let retryMs = 2000
 
@@ -16,7 +16,7 @@ import SystemIO
     let snapshots: SnapshotServer
     /// Ends the process.
     let fail: @LoopActor (String) -> Void
-    /// Receives the replica, and the reason why its database must be rebuilt, if it must.
+    /// Receives the replica. `divergence` is the reason why the replica's database must be rebuilt, or nil if it need not be.
     let done: @LoopActor (Replica, _ divergence: String?) -> Void
 
     private var directory: NodeDirectory { context.directory }
@@ -27,7 +27,7 @@ import SystemIO
                 let journal = try result.get()
                 journal.logFindings(context.log)
                 do throws(SystemError) { try directory.storeMarksJournal() } catch { return fail("the node's state can't be stored: \(error)") }
-                // A lost journal is rebuilt first, because it decides the fate of the database's last writes.
+                // If the journal was lost, import the binlog again. The journal is needed to decide whether the last writes as master are kept.
                 let isLost = directory.state.unsettled != nil && journal.isEmptyAndNew
                 guard directory.state.wrote || isLost else { return done(try Replica(context, journal, snapshots), nil) }
                 importBinlog(into: journal)
@@ -58,7 +58,8 @@ import SystemIO
         }
     }
 
-    /// A retry cannot repair a corrupt binlog. The node no longer knows what it acknowledged, so it abstains, and its database is rebuilt.
+    /// Gives up on a corrupt binlog, which a retry cannot repair. The node no longer knows which writes it acknowledged, so it abstains from
+    /// elections, and its database is rebuilt.
     private func abandonBinlog(_ journal: Journal, _ problem: JournalProblem) {
         journal.forgetPromise { failure in
             guard !context.isStopping else { return }

@@ -7,10 +7,10 @@ import NodeCore
 import NodeLogging
 import PeerTransport
 
-/// Makes a master whose database cannot work hand over to a slave whose database can, and repeats that until one takes over.
+/// Hands the master role to a healthy slave when the master's database cannot work, and retries until a slave takes over.
 ///
-/// With a full disk it first tries an ordinary switchover. It hands over at once if the database does not answer, start or apply the log.
-/// Writes that only this database has were never acknowledged, and are rolled back as after any failover.
+/// If the disk is full, an ordinary switchover is tried first. If the database does not answer, start or apply the log, the handover is
+/// immediate. Writes that only this database has were never acknowledged, and are rolled back as after any failover.
 @LoopActor final class UnhealthyMasterHandover {
     private static let retryMs = 2000
 
