@@ -1,7 +1,6 @@
 import Glibc
 import SystemIO
 
-/// The program's exit status.
 enum ExitStatus: Error {
     case success
     /// The command line or configuration is invalid, and nothing was started.

@@ -1,7 +1,7 @@
 import ArgumentParser
 import NodeConfig
 
-/// The flags that override settings. They remain strings here, so that their errors are reported together with those of the file.
+/// The flags that override settings. They are parsed later, so that their errors are reported together with the configuration file's.
 struct NodeFlags: ParsableArguments {
     @Option(help: "master (accepts writes), slave (replicates from the master) or witness (votes but stores no data).")
     var role: String?

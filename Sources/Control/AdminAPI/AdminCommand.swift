@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// An operator's request. Dot commands and HTTP routes are adapters that build one of these.
+/// An operator's request. Dot commands such as `.status` and HTTP routes are both translated into this type.
 package enum AdminCommand: Equatable, Sendable {
     case status
     case nodes
@@ -43,7 +43,7 @@ package enum AdminCommand: Equatable, Sendable {
         }
     }
 
-    /// Whether a witness or a removed node refuses it.
+    /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.
     package var needsData: Bool {
         switch self {
         case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions: true

@@ -1,6 +1,5 @@
 package import ClusterModel
 
-/// The result of an `AdminCommand`.
 package enum AdminResult: Sendable {
     case status([StatusField])
     case nodes([NodeStatus], replicas: [StockReplica])
@@ -14,7 +13,7 @@ package enum AdminResult: Sendable {
     case restartBegun
     case shutdownBegun
 
-    /// The voters that a promotion did without.
+    /// The voting nodes that did not take part in a manual promotion.
     package struct AbsentVoters: Sendable {
         let nodes: [NodeID]
         /// The end of the log that the new master keeps.
@@ -31,7 +30,7 @@ package enum AdminResult: Sendable {
         case table(AdminTable)
     }
 
-    /// The result as a reply shows it. The names of fields and columns are a released interface.
+    /// The result in the form that is sent to the client. Clients rely on the names of fields and columns, so they must not change.
     package var presentation: Presentation {
         switch self {
         case .status(let fields): return .table(AdminTable(["name", "value"], fields.map { [$0.name, $0.value.description] }))
@@ -72,7 +71,7 @@ package enum AdminResult: Sendable {
 package struct AdminTable: Sendable {
     package let columns: [String]
     package let rows: [[String?]]
-    /// The log position that the rows describe, if they describe one.
+    /// The log position at which the rows were read, or nil if they do not depend on a position.
     package let position: Position?
 
     package init(_ columns: [String], _ rows: [[String?]], at position: Position? = nil) {
@@ -84,7 +83,6 @@ package struct AdminTable: Sendable {
 package struct StockReplica: Sendable {
     package let serverID: UInt32
     let address: String
-    /// The last transaction that it was sent.
     package var position = Position.start
 
     package init(serverID: UInt32, address: String) { (self.serverID, self.address) = (serverID, address) }

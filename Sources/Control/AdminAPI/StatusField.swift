@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// One row of `.status`. Its name is a released interface.
+/// One row of `.status`. Scripts rely on the row's name, so it must not change.
 package struct StatusField: Equatable, Sendable {
     package enum Value: Equatable, Sendable, CustomStringConvertible {
         case number(Int)
@@ -29,13 +29,13 @@ package struct StatusField: Equatable, Sendable {
     package init(_ name: String, _ number: some BinaryInteger) { self.init(name, value: .number(Int(clamping: number))) }
 }
 
-/// A verdict on a node or its cluster, with sentences for an operator.
+/// The health of a node or its cluster, with a message for the operator.
 package enum Health: Equatable, Sendable {
-    /// The text follows "All is well: ".
+    /// The associated text is shown after "All is well: ".
     case well(String)
     case problem(String)
 
-    /// Scripts rely on the prefix of a good verdict.
+    /// The message for the operator. Scripts rely on the prefix "All is well" to detect a healthy node.
     package var text: String {
         switch self {
         case .well(let detail): "All is well: \(detail)"

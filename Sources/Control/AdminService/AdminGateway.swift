@@ -5,13 +5,13 @@ package import EventLoop
 package import NodeCore
 package import NodeLogging
 
-/// Carries out admin commands on the node's loop. The caller has checked the client's privileges.
+/// Runs admin commands on the node's main event loop. The caller must have checked the client's privileges.
 @LoopActor package protocol AdminHandler: AnyObject, Sendable {
     typealias Done = @LoopActor @Sendable (Result<AdminResult, ReplyError>) -> Void
 
-    /// - Parameter client: the number by which `cancel` finds the command.
+    /// - Parameter client: the client's connection number, which `cancel(client:)` uses to find the command.
     func perform(_ command: AdminCommand, client: UInt64, done: @escaping Done)
-    /// Ends the verification of a client that has disconnected.
+    /// Cancels the `.verify` run that a disconnected client had started.
     func cancel(client: UInt64)
 }
 
@@ -23,7 +23,7 @@ package struct AdminGateway {
 
     package init(_ node: NodeView, _ handler: any AdminHandler, log: NodeLog) { (self.node, self.handler, self.log) = (node, handler, log) }
 
-    /// - Parameter authorized: called when the client has been found to have the privilege.
+    /// - Parameter authorized: called after the privilege check has passed, before the command runs.
     package func perform(
         _ command: AdminCommand, for client: ClientIdentity, authorized: @escaping () -> Void = {},
         done: @escaping (Result<AdminResult, ReplyError>) -> Void
@@ -32,7 +32,7 @@ package struct AdminGateway {
         let isVerification = if case .verify = command { true } else { false }
         if isVerification, let error = node.facts.notReady { return done(.failure(error)) }
         authorize(command, client) { refusal in
-            // A verification may take hours, so its start is recorded.
+            // Audit refusals now. Also audit a verification now, at its start, because it may run for hours.
             if refusal != nil || isVerification, let text = command.auditText { audit(text, by: client, error: refusal, isUnprivileged: true) }
             if let refusal { return done(.failure(refusal)) }
             authorized()
@@ -48,7 +48,7 @@ package struct AdminGateway {
 
     package func cancel(for client: ClientIdentity) { LoopActor.post { [handler, number = client.number] in handler.cancel(client: number) } }
 
-    /// - Parameter isUnprivileged: whether any client could cause this entry. Such entries are rate-limited.
+    /// - Parameter isUnprivileged: whether a client without privileges could cause this audit entry. Such entries are rate-limited.
     package func audit(_ command: String, by client: ClientIdentity, error: ReplyError?, isUnprivileged: Bool = false) {
         log.record(
             "an operator's command", ["command": command, "by": client.auditName, "answer": error?.text ?? "ok"], isUnprivileged: isUnprivileged)

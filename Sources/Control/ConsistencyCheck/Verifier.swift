@@ -12,32 +12,32 @@ package import TableChecksums
 @LoopActor package protocol VerifyDelegate: AnyObject {
     /// Returns all nodes that this node knows of.
     func nodes() -> [NodeStatus]
-    /// Nil on a master, which does not apply a journal.
+    /// The means to pause this slave's replication. Nil unless the node is a slave.
     var applyPause: (any ApplyPause)? { get }
 }
 
-/// Briefly pauses a slave's database at one position. The pause expires automatically.
+/// Briefly stops a slave from applying transactions, so that a snapshot can be opened at an exact position. The pause expires automatically.
 @LoopActor package protocol ApplyPause: AnyObject {
     var isHolding: Bool { get }
-    /// The time since the pause began.
     var heldMs: Int { get }
     /// Pauses applying for at most `milliseconds`. Returns the last sequence number that may already have been applied.
     func begin(milliseconds: Int) -> UInt64
-    /// Applies up to `sequence`, then pauses for at most `milliseconds`. Returns false if not paused, or if more may already be applied.
+    /// Applies up to `sequence`, then pauses for at most `milliseconds`.
+    /// Returns false if applying is not paused, or if a later transaction may already have been applied.
     func move(to sequence: UInt64, milliseconds: Int) -> Bool
     func end()
 }
 
-/// Owns a node's verifications: at most one that the node coordinates, and at most one that reads its database.
+/// Manages `.verify` runs on this node. At any time, the node coordinates at most one run, and at most one run reads its database.
 @LoopActor package final class Verifier {
     private let context: NodeContext
     package private(set) unowned var host: any VerifyDelegate
     package private(set) var run: VerifyRun?
     private var worker: VerifyWorker?
-    /// The result of the last run that this node coordinated.
+    /// The summary of the last run that this node coordinated.
     private var last: String?
 
-    /// Also stored on disk, because differences outlast a restart.
+    /// The tables known to differ between nodes. They are also stored on disk, because a restart does not repair them.
     package private(set) var known = KnownDifferences()
     private var path: String { context.directory.path + "/differences" }
 
@@ -70,7 +70,7 @@ package import TableChecksums
         }
     }
 
-    /// The message about known differences, for `health`.
+    /// The `health` message that lists the tables known to differ, or nil if there are none.
     package var explanation: String? { known.explanation(of: Set(context.membership.configuration.members.map(\.id))) }
 
     /// Starts a verification, or returns nil if one is already running. Calls `done` once, unless the run is cancelled.

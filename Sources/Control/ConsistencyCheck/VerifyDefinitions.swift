@@ -2,24 +2,23 @@ import ClusterModel
 import EventLoop
 import TableChecksums
 
-/// The result of comparing one table's definition across nodes.
+/// The result of comparing one table's schema across nodes.
 struct VerifyDefinitions {
-    /// Nil if the master has no such table.
+    /// The table's schema on the master, or nil if the master has no such table.
     package let master: TableSchema?
     package private(set) var same: [NodeID] = []
-    /// A description of the difference for each node whose definition differs.
+    /// A description of the difference for each node whose schema differs from the master's.
     private(set) var differing: [NodeID: String] = [:]
-    /// The error for each node whose definition could not be read.
     package private(set) var unread: [NodeID: String] = [:]
 
-    /// Reads each node's current definition. A lagging node may appear to differ.
+    /// Reads each node's current schema of the table. A lagging node may appear to differ.
     @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> VerifyDefinitions {
         let replies = await snapshots.askAll([snapshots.master] + snapshots.others, .shape(name, atLeast: 0))
         guard let own = replies[snapshots.master] else { throw .lost("the master is unreachable") }
         return VerifyDefinitions(try own.get().shape, replies, snapshots)
     }
 
-    /// Rechecks an apparent difference after the other nodes have caught up with the master, whose definition must not change meanwhile.
+    /// Compares the schemas again after the slaves have caught up with the master. Throws if the master's schema changes meanwhile.
     @LoopActor package static func confirm(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> VerifyDefinitions {
         let before = try await snapshots.ask(snapshots.master, .shape(name, atLeast: 0))
         let replies = await snapshots.askAll(snapshots.others, .shape(name, atLeast: before.sequence))

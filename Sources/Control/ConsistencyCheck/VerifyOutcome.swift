@@ -12,7 +12,7 @@ package struct VerifyOutcome {
 
     /// The result for one table on one node.
     package struct Line {
-        /// Nil stands for everything on this node that has no line of its own.
+        /// The table, or nil if the line covers all of the node's tables that have no line of their own.
         package let name: TableName?
         package let node: NodeID
         /// The number of the master's rows that were compared, or nil if rows were not compared.
@@ -24,9 +24,9 @@ package struct VerifyOutcome {
     package static let columns = ["database", "table", "node", "rows", "state", "detail"]
 
     package var lines: [Line] = []
-    /// The last snapshot's position.
+    /// The log position of the last snapshot in which tables were compared.
     package var position = Position.start
-    /// Set if nothing could be compared at all.
+    /// The error that prevented any comparison, or nil if there was none.
     package var error: ReplyError?
 
     package func count(_ state: State) -> Int { lines.count { $0.state == state } }

@@ -8,7 +8,7 @@ import PeerTransport
 import Replication
 import TableChecksums
 
-/// A remote participant, reached over a dedicated connection that is authenticated with the cluster secret if one is set.
+/// Another node that takes part in a verification. It has its own connection, authenticated with the cluster secret if one is set.
 @LoopActor final class VerifyPeer: VerifyParticipant {
     private static let connectMs = 3000
     /// Returns the response timeout, which exceeds the longest time that the request can take on the peer.

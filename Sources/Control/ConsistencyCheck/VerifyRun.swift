@@ -25,7 +25,7 @@ import TableChecksums
     private let beganMs = EventLoop.nowMs()
     private var loggedMs = EventLoop.nowMs()
     private var tries: [TableName: Int] = [:]
-    /// The tables that differed in one snapshot. A second snapshot confirms the difference.
+    /// The tables that differed in one snapshot. A difference is reported only if it shows in a second snapshot too.
     private var suspected: Set<TableName> = []
     private var size = ChunkSize()
 
@@ -49,7 +49,7 @@ import TableChecksums
         }
     }
 
-    /// The node is stopping. Calls `done` immediately with an error.
+    /// Cancels the run because the node is stopping, and calls `completion` immediately with an error.
     package func stop() {
         outcome.error = ReplyError(.shuttingDown, "this node is stopping; verify on another one")
         let done = self.done
@@ -57,7 +57,7 @@ import TableChecksums
         done?(outcome)
     }
 
-    /// Cancels the run without calling `done`.
+    /// Cancels the run without calling `completion`.
     package func cancel() {
         done = nil
         snapshots.close()
@@ -107,7 +107,7 @@ import TableChecksums
         }
     }
 
-    /// Returns the union of the names on all nodes.
+    /// Returns the names of all tables and databases in scope that exist on any node.
     private func names() async throws(VerifyError) -> [TableName] {
         var all: Set<TableName> = []
         for id in [snapshots.master] + snapshots.others {
@@ -129,7 +129,7 @@ import TableChecksums
         return all.sorted()
     }
 
-    /// Compares as many tables as one snapshot allows, and returns the remaining ones.
+    /// Compares tables until the current snapshot expires. Returns the tables that still need to be compared.
     private func compare(_ names: [TableName]) async throws(VerifyError) -> [TableName] {
         var again: [TableName] = []
         for (index, name) in names.enumerated() {
@@ -184,7 +184,7 @@ import TableChecksums
         case .skipped(let why): lines += same.map { ($0, nil, .skipped, why) }
         case .rows(let isKeyed):
             let (comparison, failed) = try await rows(of: name, same, isKeyed: isKeyed)
-            // A transient difference does not show up again in a second snapshot.
+            // The first time that a table differs, compare it again in a new snapshot to rule out a transient difference.
             if !comparison.findings.isEmpty, suspected.insert(name).inserted { return false }
             for id in same {
                 if let why = failed[id] {
@@ -196,7 +196,7 @@ import TableChecksums
                 }
             }
         }
-        // A node that was lost in the meantime is reported once, for all remaining tables.
+        // Skip nodes that have dropped out. Each of them gets a single result line at the end of the run.
         for (id, rows, state, detail) in lines where snapshots.others.contains(id) { report(name, [id], rows, state, detail) }
         return true
     }
@@ -211,7 +211,7 @@ import TableChecksums
             switch action {
             case .cut(let range, let row, let id):
                 let replies = try await answers(name, .cut(name, range, row: row), [id], &comparison, &failed)
-                // Without a response, the range is listed or treated as the last chunk.
+                // If the node did not respond, there is no boundary key, so the range is not split.
                 action = comparison.wasCut(at: replies[id]?.key)
             case .sum(let range, let ids):
                 let replies = try await answers(name, .sum(name, range), ids, &comparison, &failed)
@@ -232,7 +232,7 @@ import TableChecksums
         throw .lost("the verification was cancelled")
     }
 
-    /// Opens a new snapshot for the remaining chunks. Each chunk is still compared at a single position.
+    /// Opens a new snapshot for the remaining chunks. All nodes still read any given chunk at the same log position.
     private func renewSnapshot() async throws(VerifyError) {
         do throws(VerifyError) { try await snapshots.take() } catch { throw .lost(error.explanation) }
     }

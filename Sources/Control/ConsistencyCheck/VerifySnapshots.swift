@@ -4,7 +4,7 @@ import NodeConfig
 import NodeCore
 import TableChecksums
 
-/// The nodes that take part in a verification, and their snapshots at one GTID.
+/// The nodes that take part in a verification. Keeps a consistent snapshot (an InnoDB read view) open on each of them at the same GTID.
 @LoopActor final class VerifySnapshots {
     private static let triesMax = 10
 
@@ -12,7 +12,7 @@ import TableChecksums
     private unowned let verifier: Verifier
     private var participants: [NodeID: any VerifyParticipant] = [:]
     package private(set) var master: NodeID
-    /// The nodes that are compared with the master.
+    /// The slaves that still take part in the verification.
     package private(set) var others: [NodeID] = []
     /// The nodes that never took part or dropped out, each with the reason.
     package var lost: [NodeID: String] = [:]
@@ -27,7 +27,7 @@ import TableChecksums
         master = context.id
     }
 
-    /// Whether a new snapshot is due. While a snapshot is open, the database must retain the old version of every row changed since.
+    /// Whether the snapshot is too old and must be renewed. An open snapshot makes the database retain old versions of all changed rows.
     var isOld: Bool { EventLoop.nowMs() - takenMs > context.settings.verify.snapshotMs }
 
     // MARK: Participants
@@ -71,7 +71,6 @@ import TableChecksums
         }
     }
 
-    /// Drops a node from the verification.
     package func lose(_ id: NodeID, _ why: String) {
         guard id != master, let participant = participants.removeValue(forKey: id) else { return }
         others.removeAll { $0 == id }
@@ -123,11 +122,11 @@ import TableChecksums
 
     // MARK: Snapshots
 
-    /// Opens a snapshot at the same position on every node. The slaves pause, the master opens its snapshot at or after their positions,
-    /// and each slave applies up to exactly that position, opens its snapshot and resumes.
+    /// Opens a snapshot at the same log position on every node. First the slaves pause, and the master opens its snapshot at or after
+    /// their positions. Then each slave applies up to exactly the master's position, opens its snapshot and resumes.
     package func take() async throws(VerifyError) {
         _ = await askAll([master] + others, .endSnapshot)
-        // Prepare before pausing any slave, because finding a position in a large binlog file is slow.
+        // Let the master rotate a large binlog file before any slave pauses, because finding a position in a large file is slow.
         _ = try await ask(master, .prepare)
         var waiting = others
         for _ in 0..<Self.triesMax {
@@ -151,7 +150,7 @@ import TableChecksums
             position = found
             takenMs = EventLoop.nowMs()
             if waiting.isEmpty { return }
-            // All nodes need the same position, so those that already have a snapshot open a new one too.
+            // A slave missed the position. Retry with all slaves, even those that succeeded, because all need the same position.
             waiting = others
         }
         for id in waiting { lose(id, VerifyError.passed.explanation) }

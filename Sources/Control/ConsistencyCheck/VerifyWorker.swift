@@ -6,7 +6,7 @@ package import NodeCore
 import NodeLogging
 package import TableChecksums
 
-/// A participant in a verification: this node, or a peer reached over a link.
+/// A participant in a verification: this node, or another node reached over the network.
 @LoopActor protocol VerifyParticipant: AnyObject {
     /// Only one request may be outstanding at a time.
     func ask(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply
@@ -14,14 +14,14 @@ package import TableChecksums
     func close()
 }
 
-/// This node's part in a verification. Reads definitions and rows from the local database over a dedicated connection.
+/// This node's part in a verification. Reads schemas and rows from the local database over a dedicated connection.
 @LoopActor package final class VerifyWorker: VerifyParticipant {
     /// A paused slave resumes automatically if it does not receive the snapshot position within this time.
     private static let holdMs = 10_000
     /// The time allowed for a slave to reach the snapshot position.
     private static let catchUpMs = 60_000
     private static let shapeWaitMs = 10_000
-    /// Finding a position in a larger binlog file takes too long.
+    /// A binlog file above this size is rotated before a snapshot, because finding a position in it would take too long.
     private static let binlogBytesMax = 64 << 20
     private static let definitionBytesMax = 200_000
     private static let savepoint = "SAVEPOINT verify"
@@ -34,7 +34,6 @@ package import TableChecksums
     private var lastTable: (name: TableName, shape: TableSchema)?
     private var hasSnapshot = false
     private var isClosed = false
-    /// Fails the outstanding request.
     private var failPendingRequest: (@LoopActor () -> Void)?
     private var wait: AppliedPosition.Wait?
 
@@ -88,7 +87,7 @@ package import TableChecksums
             return connection
         }
         guard var target = context.administrator else { throw .lost("its database is down") }
-        // With binary logging off, the session can release a table's lock before the snapshot ends.
+        // Turn binary logging off, so that ROLLBACK TO SAVEPOINT releases a table's metadata lock before the snapshot ends.
         target.setup += ChecksumSQL.setup + ["SET SESSION sql_log_bin=0"]
         let answer = Answer<Bool>()
         MariaDBConnection.open(context.loop, target) { [self] result in
@@ -127,7 +126,7 @@ package import TableChecksums
     private static func problem(_ error: DatabaseError) -> VerifyError {
         if error.lostConnection { return .lost("its database: \(error)") }
         switch error.number {
-        // The table was altered since the snapshot, dropped or locked by DDL, or a column, key, tablespace or view's base table is missing.
+        // These errors indicate concurrent DDL: the table was altered, dropped or locked, or an object that it needs is missing.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .redefined(error.text)
         case 1969: return .failed("a read took longer than \(ChecksumSQL.statementSeconds) s, a whole table \(ChecksumSQL.wholeTableSeconds) s")
         default: return .failed(ServerMessageRedactor.withoutValues("\(error)"))
@@ -169,11 +168,12 @@ package import TableChecksums
                 throw .failed("binary logging is disabled on its database")
             }
             let found = try await query(["SELECT BINLOG_GTID_POS('\(file)', \(offset))", Self.savepoint])[0]
-            // A commit can reach a slave just before it is visible here, and the server may look up a position just before it is readable.
+            // The position may be too low or missing, and then the loop retries. A commit can reach a slave just before it is visible on
+            // the master, and BINLOG_GTID_POS fails if the binlog is not yet readable up to the offset.
             let position = found.first.flatMap { Position(list: $0) }
             if let position, position.sequence >= sequence { return VerifyReply(rows: [[position.description]]) }
             try await endSnapshot()
-            // The lookup also fails after an event that is larger than the current max_allowed_packet, so start a new binlog file.
+            // BINLOG_GTID_POS keeps failing if the file has an event larger than max_allowed_packet, so rotate after two failures in a row.
             if position == nil, !isFound, !hasNewFile {
                 try await beginBinlogFile()
                 hasNewFile = true

@@ -22,16 +22,13 @@ struct Console {
     private var format: OutputFormat
     private var session: NodeSession?
     private var splitter = StatementSplitter()
-    /// The node's role, as shown in the prompt.
     private var role = "node"
     /// The last successful `USE` statement, which is repeated after a reconnect.
     private var database: [UInt8]?
     private var failures = 0
-    /// The nesting depth of `source` commands.
     private var sourceDepth = 0
     private var failuresBefore = 0
     private static let sourceDepthMax = 16
-    /// Whether to stop running statements.
     private var isOver = false
 
     init(_ options: ConsoleOptions, input: Int32, out: Output, errors: Output) {
@@ -97,7 +94,7 @@ struct Console {
         let editor = LineEditor()
         greet()
         while !isOver {
-            // Refresh the role, because the master may have changed.
+            // Refresh the role shown in the prompt, because the master may have changed.
             if !splitter.isInStatement, session != nil { refreshRole() }
             switch editor.readLine(prompt: splitter.isInStatement ? "    -> " : "\(role)> ", continues: splitter.isInStatement) {
             case .typed(let text):
@@ -116,7 +113,7 @@ struct Console {
         }
     }
 
-    /// Waits for Enter and then reconnects. The node keeps running in this terminal, so its input must still be consumed.
+    /// Waits for Enter and then reconnects. The node keeps running in this terminal, so anything else that is typed is read and discarded.
     private mutating func waitAndReopen() -> Bool {
         session = nil
         splitter.cancel()
@@ -125,7 +122,7 @@ struct Console {
         while true {
             let count = read(input, &byte, 1)
             if count == 1, byte == 0x0A { break }
-            // EOF is either another Ctrl-D or a closed terminal. `tcgetattr` fails only for the latter.
+            // A read of 0 bytes means either Ctrl-D or a closed terminal. `tcgetattr` fails only if the terminal is closed.
             var terminal = termios()
             if count == 0, tcgetattr(input, &terminal) != 0 { return false }
             if count < 0, errno != EINTR { return false }
@@ -161,7 +158,7 @@ struct Console {
     }
 }
 
-// Statements and commands.
+// MARK: Statements and commands
 extension Console {
     private mutating func run(_ pieces: [StatementSplitter.Piece]) {
         for piece in pieces where !isOver && !out.isBroken {
@@ -178,7 +175,7 @@ extension Console {
         if out.isBroken { isOver = true }
     }
 
-    /// Counts a failure. A script stops unless forced, because later statements may depend on the failed one.
+    /// Counts a failure and, without `--force`, stops a script, because later statements may depend on the failed one.
     private mutating func failed() {
         failures += 1
         if !isInteractive, !options.goesOn { isOver = true }
@@ -230,7 +227,7 @@ extension Console {
     }
 }
 
-// The connection.
+// MARK: The connection
 extension Console {
     /// Opens a session. On failure, prints the error and returns false.
     private mutating func connect() -> Bool {
@@ -290,7 +287,7 @@ extension Console {
         getpass("Password for \(user): ").map { String(cString: $0) } ?? ""
     }
 
-    /// Updates `role` with `.ping`, which requires no authentication.
+    /// Updates `promptRole` by sending `.ping`, which requires no authentication.
     private mutating func refreshRole() {
         guard let session, !session.isJSON || self.session?.setJSON(false) == .succeeded else { return }
         switch self.session?.ask(".ping") {
@@ -321,7 +318,6 @@ extension Console {
 }
 
 extension StatementSplitter.Piece {
-    /// The text to store in the history.
     fileprivate var text: [UInt8]? {
         switch self {
         case .statement(let text, let vertical): text + Array((vertical ? "\\G" : ";").utf8)

@@ -1,22 +1,20 @@
 package import ClusterModel
 
-/// The options of a console session.
 package struct ConsoleOptions: Sendable {
-    /// The node to connect to.
     package var place: NodeEndpoint
     /// The SQL to run before exiting. Each element may contain several statements. If empty, statements are read from standard input.
     package var statements: [String]
-    /// If nil, the format is `table` on a terminal and `tsv` otherwise.
+    /// The output format. If nil, it is `table` on a terminal and `tsv` otherwise.
     package var format: OutputFormat?
     /// The account to log in as.
     package var user: String?
     /// If nil and `user` is set, an interactive console prompts for the password, and a script uses an empty one.
     package var password: String?
-    /// Nil disables TLS.
+    /// The TLS settings, or nil to connect without TLS.
     package var tls: ConsoleTLS?
     /// Whether a script continues after a failed statement.
     package var goesOn: Bool
-    /// Whether to reconnect to the master if `place` is another node.
+    /// Whether to reconnect to the master if the node at `endpoint` is not the master.
     package var onMaster = false
     /// Whether the console runs in the node's own process and shares its terminal.
     package var insideNode: Bool

@@ -58,7 +58,7 @@ struct DisplayText: Equatable {
         }
     }
 
-    /// Returns a character's width in terminal columns. Source: the wide and full-width blocks of Unicode's EastAsianWidth.txt, approximated.
+    /// Returns a character's width in terminal columns. The double-width ranges approximate Unicode's EastAsianWidth.txt.
     static func width(of scalar: Unicode.Scalar) -> Int {
         switch scalar.value {
         case 0..<0x300: return 1

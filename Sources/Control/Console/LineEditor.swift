@@ -12,7 +12,7 @@ struct LineEditor {
         // Without a UTF-8 locale, libedit would split characters into bytes.
         setlocale(LC_CTYPE, "")
         if String(cString: nl_langinfo(Int32(CODESET))) != "UTF-8" { setlocale(LC_CTYPE, "C.UTF-8") }
-        // `PromptLine` or the host process handles Ctrl-C, not libedit.
+        // Keep libedit from catching signals, because `PromptLine` or the node handles Ctrl-C.
         rl_catch_signals = 0
         restoreTerminalAtExit()
         rl_attempted_completion_function = completeWord
@@ -40,14 +40,13 @@ struct LineEditor {
 }
 
 enum HistoryRule {
-    /// Whether a statement may contain a plaintext password.
     static func mayHoldSecret(_ statement: String) -> Bool {
         let text = statement.lowercased()
         return text.hasPrefix(".auth") || text.contains("password") || text.contains("identified")
     }
 }
 
-// The terminal is in raw mode while the editor waits for input, and another thread may exit the process meanwhile.
+// The settings to restore at exit. Another thread may exit the process while the editor has the terminal in raw mode.
 nonisolated(unsafe) private var terminalAtStart = termios()
 
 private func restoreTerminalAtExit() {
@@ -55,7 +54,7 @@ private func restoreTerminalAtExit() {
     atexit { tcsetattr(0, TCSANOW, &terminalAtStart) }
 }
 
-// libedit requests the candidates one at a time through C callbacks, and only on the editor's thread.
+// This is global because libedit fetches the candidates through a C callback. Only the editor's thread accesses it.
 nonisolated(unsafe) private var candidates: [String] = []
 
 private func completeWord(_ word: UnsafePointer<CChar>?, _ start: Int32, _ end: Int32) -> UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>? {

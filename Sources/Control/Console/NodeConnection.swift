@@ -158,7 +158,7 @@ final class NodeConnection {
         return poll(&watched, 1, milliseconds) > 0
     }
 
-    /// Returns any unsolicited data, which the node sends only before it closes, or nil if the connection is still open. Call only between requests.
+    /// Reads data that arrived between requests, which a node sends only before it closes. Returns nil if the connection is open and idle.
     func unsolicitedData() -> [UInt8]? {
         var words: [UInt8] = []
         while words.count < 4096 {

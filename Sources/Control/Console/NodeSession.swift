@@ -11,7 +11,7 @@ struct NodeSession {
         case lost(String)
     }
 
-    /// The maximum length of a row, which is one line. Exceeds MariaDB's default limit on the size of a value.
+    /// The maximum length of a reply line, which holds one row. It exceeds MariaDB's default limit on the size of a value.
     private static let lineBytesMax = 256 << 20
 
     private let connection: NodeConnection
@@ -63,7 +63,7 @@ struct NodeSession {
         let format: ReplyFormat = isJSON ? .json : .tsv
         do {
             try connection.send(Array(".format \(format.rawValue)\n".utf8))
-            // The reply to `.format` already uses the new format.
+            // Switch before reading the reply, because the node answers `.format` in the new format.
             self.isJSON = isJSON
             return isJSON ? try forward(to: nil) : try receive { _ in }
         } catch {

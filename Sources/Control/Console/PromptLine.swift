@@ -6,10 +6,9 @@ import Synchronization
 ///
 /// libedit reads its keys through this class on the console's thread. Other threads only update the shared state and wake that thread.
 package final class PromptLine: Sendable {
-    /// The instance for the process's only terminal.
+    /// The single instance, because a process has only one terminal.
     package static let shared = PromptLine()
 
-    /// The maximum number of bytes queued for printing above the prompt.
     private static let waitingBytesMax = 256 << 10
 
     private struct State {
@@ -129,7 +128,7 @@ package final class PromptLine: Sendable {
         while Glibc.read(wake.reading, &bytes, bytes.count) > 0 {}
         let above = state.withLock { state in
             defer { state.above = [] }
-            // Ctrl-U clears the line regardless of the cursor position.
+            // To cancel the typed line, inject Ctrl-U, which clears it regardless of the cursor position, and then Enter.
             if state.isInterrupted { state.keys = [0x15, 0x0A] }
             return state.above
         }
@@ -146,7 +145,7 @@ package final class PromptLine: Sendable {
 
     private func typedKey() -> Int32 {
         guard let first = typedByte() else { return -1 }
-        // Decode by hand, because a UTF-8 decoder would block reading the byte after the character.
+        // Take the character's length from its first byte. A streaming UTF-8 decoder would read ahead and block.
         var bytes = [first]
         let count = first < 0xC0 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4
         while bytes.count < count, let next = typedByte() { bytes.append(next) }

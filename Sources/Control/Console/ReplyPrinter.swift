@@ -9,7 +9,7 @@ struct ReplyPrinter {
     private var names: [DisplayText] = []
     private var rows = 0
 
-    /// `format` is a format that the console renders itself. JSON replies bypass this printer.
+    /// - Parameter format: any format except `json`. JSON replies bypass this printer.
     init(_ format: OutputFormat, out: Output, errors: Output) {
         self.format = format
         self.out = out
@@ -75,7 +75,7 @@ struct ReplyPrinter {
         }
     }
 
-    /// Prints no borders for an empty result.
+    /// Prints the rest of the table. An empty result prints nothing, not even borders.
     private mutating func finishTable() {
         if rows > 0 { table?.finish(to: out) }
     }

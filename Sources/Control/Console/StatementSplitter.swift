@@ -5,7 +5,7 @@
 struct StatementSplitter {
     enum Piece: Equatable {
         case statement([UInt8], vertical: Bool)
-        /// A line that begins with a dot.
+        /// A dot command such as `.status`, which takes up a whole line.
         case command([UInt8])
         /// A statement that exceeded `statementBytesMax` and was discarded.
         case tooLong
@@ -28,7 +28,7 @@ struct StatementSplitter {
     private enum Scan: Equatable {
         case plain
         case quoted(by: UInt8)
-        /// Expecting the byte after a backslash inside quotes.
+        /// The scanner is inside quotes and has just read a backslash.
         case escaped(by: UInt8)
         case blockComment
     }
@@ -54,7 +54,6 @@ struct StatementSplitter {
         return pieces
     }
 
-    /// Discards the incomplete statement.
     mutating func cancel() { clear() }
 
     /// Returns the final statement, which may lack its delimiter. Call at the end of input.
@@ -91,7 +90,7 @@ struct StatementSplitter {
         }
     }
 
-    /// Returns the number of bytes from `offset` that leave the scan state unchanged, including complete quoted strings. A fast path for dumps.
+    /// Returns how many bytes from `offset` can be copied without changing the scan state, including whole quoted strings. This speeds up dumps.
     private func inertByteCount(_ line: [UInt8], _ offset: Int) -> Int {
         guard scan == .plain else { return 0 }
         let mark = delimiter.first
@@ -176,10 +175,9 @@ struct StatementSplitter {
         return end ? rest.endIndex : rest.startIndex + 2
     }
 
-    /// Scans the opening of a block comment.
     private mutating func stepComment(_ rest: ArraySlice<UInt8>) -> Int {
         let isExecutable = rest.starts(with: "/*!".utf8) || rest.starts(with: "/*M!".utf8)
-        // Dumps start with this comment, which only enables the mariadb client's sandbox mode. No server executes its contents.
+        // Dumps start with `/*M!999999\-`, which enables the mariadb client's sandbox mode. No server runs it, so treat it as a plain comment.
         if isExecutable, !rest.starts(with: "/*M!999999\\-".utf8) {
             isInExecutable = true
             hasContent = true
@@ -233,7 +231,7 @@ struct StatementSplitter {
 }
 
 extension UInt8 {
-    /// ASCII whitespace.
+    /// Whether the byte is ASCII whitespace.
     var isBlank: Bool { self == 0x20 || (0x09...0x0D).contains(self) }
 }
 

@@ -1,19 +1,18 @@
 /// Renders a result set in aligned columns.
 ///
-/// Column widths are computed from the first rows, buffered up to `rowsMax` or `bytesMax`. A wider value in a later row widens only its own line.
+/// Column widths are computed from the first rows, which are buffered. A wider value in a later row widens only its own line.
 struct TableRenderer {
     static let rowsMax = 1000
     static let bytesMax = 8 << 20
     /// Wider values are truncated, so that one huge value does not widen every line.
     static let valueWidthMax = 512
 
-    /// Whether any value was truncated.
     private(set) var hasTruncatedValue = false
 
     private let names: [DisplayText]
     private var held: [[Cell]] = []
     private var heldBytes = 0
-    /// Nil until the header is printed.
+    /// The width and alignment of each column. Nil until the header is printed.
     private var layout: [Layout]?
 
     private struct Cell {

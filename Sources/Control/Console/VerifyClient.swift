@@ -11,7 +11,7 @@ package struct VerifyOptions: Sendable {
     /// The account to log in as.
     package var user: String?
     package var password: String
-    /// Nil disables TLS.
+    /// The TLS settings, or nil to connect without TLS.
     package var tls: ConsoleTLS?
 
     package init(place: NodeEndpoint, scope: VerifyScope = .all, format: OutputFormat? = nil, user: String? = nil, password: String = "") {
@@ -23,7 +23,6 @@ package struct VerifyOptions: Sendable {
     }
 }
 
-/// The exit codes of `ddbnode verify`.
 package enum VerifyExit: Int32, Sendable {
     case same = 0
     case differs = 1

@@ -2,7 +2,7 @@ import AdminAPI
 import ClusterModel
 import NodeConfig
 
-/// The paths that an operator can POST to. Each is an adapter for an `AdminCommand`.
+/// The HTTP paths that an operator can POST to. Each path maps to an `AdminCommand`.
 enum AdminRoute: String {
     case switchover = "/switchover"
     case pause = "/pause"
@@ -10,9 +10,10 @@ enum AdminRoute: String {
     case restart = "/restart"
     case reload = "/reload"
 
-    /// Returns the command, and the node that must be master for it. An unknown parameter is an error, because it may be a condition.
+    /// Returns the command and the `leader` parameter, which names the node that the client expects to be master.
+    /// An unknown parameter is an error, because the client may have meant it as a precondition.
     ///
-    /// - Parameter body: nothing, or a JSON object. The query may carry the same parameters.
+    /// - Parameter body: empty, or a JSON object of parameters. The query string may carry the same parameters.
     func parse(body: [UInt8], query: [String: String]) throws(ReplyError) -> (command: AdminCommand, leader: NodeID?) {
         guard var rest = (body.isEmpty ? [:] : FlatJSON.members(of: body))?.merging(query, uniquingKeysWith: { first, _ in first }) else {
             throw ReplyError(.badRequest, #"the body is not a JSON object of plain values, such as {"candidate": "2"}"#)

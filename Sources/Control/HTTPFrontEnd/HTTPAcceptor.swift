@@ -4,7 +4,7 @@ package import SessionRuntime
 package import SystemIO
 import TLS
 
-/// Accepts HTTP connections. They use no client slots, so a node at its connection limit still answers probes.
+/// Accepts HTTP connections. They do not count toward the client connection limit, so a node at that limit still answers health probes.
 package struct HTTPAcceptor {
     let service: ClientService
     let observer: Monitor
@@ -14,8 +14,7 @@ package struct HTTPAcceptor {
         (self.service, self.observer, self.feed) = (service, observer, feed)
     }
 
-    /// Listens on this loop until the process exits. If the loop is busy, connections wait in the kernel's backlog and use no node
-    /// resources.
+    /// Listens on this event loop until the process exits. While the loop is busy, new connections wait in the kernel's backlog.
     package func listen(_ bound: Listener.Bound) throws(SystemError) {
         _ = try Listener(service.environment.loop, bound, accepted: accepted) { _ in service.environment.reportShortage(of: .descriptors) }
     }

@@ -6,13 +6,12 @@ import Telemetry
 
 /// An HTTP connection. It handles one request at a time, each within the timeout of `ClientService.httpConnections`.
 final class HTTPConnection: ChannelHandler {
-    /// Above this limit, a connection of the host with the most connections is closed.
+    /// With more HTTP connections than this, the node closes one from the client host that has the most.
     private static let countMax = 256
-    /// The lower limit that applies while connections use the node's reserved file descriptors.
+    /// The lower connection limit that applies when the process is short of file descriptors and uses its reserve.
     private static let countMaxDuringShortage = 8
 
     let channel: Channel
-    /// Cancels the work for the current request.
     var abandon: (() -> Void)?
     private let service: ClientService
     private let host: PeerHost
@@ -34,7 +33,7 @@ final class HTTPConnection: ChannelHandler {
         service.httpConnections.enter(self, of: host, slotsMax: most) { [channel] _ in channel.close() }
     }
 
-    /// Removes the deadline, for example for an operator's request, which has its own timeouts.
+    /// Disables the connection's timeout, for example during an admin command, which has its own timeouts.
     func liftDeadline() { service.httpConnections.leave(self) }
 
     // MARK: Requests
@@ -81,7 +80,7 @@ final class HTTPConnection: ChannelHandler {
     func drained() { proceed() }
 
     func inputEnded() {
-        // With TLS, end of input can arrive together with a request. That request is answered, and the deadline closes the connection.
+        // With TLS, EOF can arrive together with a request. The request is still answered, and the timeout closes the connection later.
         if isStreaming { channel.close() } else if request == nil { channel.closeWhenSent() }
     }
 

@@ -10,7 +10,7 @@ import Telemetry
 struct HTTPExchange {
     /// The node counts as unavailable if its main loop does not respond within this time.
     private static let aliveMs = 5000
-    /// The dashboard's Content-Security-Policy forbids foreign scripts and framing.
+    /// The policy for the dashboard. It forbids scripts from other origins and embedding in a frame.
     private static let policy =
         "default-src 'none'; script-src 'self'; style-src 'unsafe-inline'; img-src data:; connect-src 'self'; frame-ancestors 'none'"
 
@@ -53,7 +53,7 @@ struct HTTPExchange {
         connection.answer(HTTPResponse(.methodNotAllowed, error: "this path allows only \(list)").with("Allow", list))
     }
 
-    /// Fetches a value on the node's main loop, and encodes the response on this loop.
+    /// Fetches a value on the node's main event loop, then encodes and sends the response on the HTTP event loop.
     private func tell<Value>(
         _ source: @escaping @LoopActor @Sendable (Monitor) -> SingleFlight<Value>, as response: @escaping (Value) -> HTTPResponse
     ) {
@@ -70,7 +70,7 @@ struct HTTPExchange {
         LoopActor.post { [observer = door.observer] in source(observer).get { found.give($0) } }
     }
 
-    /// Answers a probe. As in Patroni, `/` is the probe for the master. For a browser it is the dashboard, on every node.
+    /// Answers a health probe. As in Patroni, `/` succeeds only on the master. A browser that requests `/` gets the dashboard on any node.
     private func tell(_ probe: Probe) {
         let lag = request.query["lag"].flatMap { LagLimit($0) }
         if lag == nil, request.query["lag"] != nil { return refuse(.badRequest, "lag is a size or a time, such as 1048576, 16MB, 500ms or 5s") }

@@ -121,7 +121,7 @@ extension ReplyError {
 }
 
 extension AdminResult {
-    /// An object for a result with fields, and a list of objects for a table.
+    /// The result as JSON: one object if it consists of fields, or a list of objects if it is a table.
     fileprivate var document: JSONValueTree {
         switch presentation {
         case .table(let table): .list(table.rows.map { .object(zip(table.columns, $0).map { ($0, .text($1)) }) })

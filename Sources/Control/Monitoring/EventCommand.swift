@@ -10,12 +10,12 @@ import Telemetry
 @LoopActor final class EventCommand {
     private static let waitingMax = 100
 
-    /// `health` reports a failure for this long, like the example Prometheus alert.
+    /// How long `health` reports a failed command. The example Prometheus alert uses the same duration.
     private static let troubleMs = 300_000
 
     private let context: NodeContext
     private var failedMs: Int?
-    /// The queue. The command is running for its first element.
+    /// The incidents that wait for the command. The command is currently running for the first one.
     private var incidents: [Incident] = []
 
     init(_ context: NodeContext) { self.context = context }

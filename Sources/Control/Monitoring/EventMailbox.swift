@@ -3,7 +3,7 @@ import Synchronization
 
 /// Passes a dashboard's events from any thread to the loop of its connection.
 package final class EventMailbox: Sendable {
-    /// The mailbox closes if more than this is unread.
+    /// The mailbox closes if more bytes than this are unread.
     package static let bytesMax = 4 << 20
 
     private let state = Mutex<(bytes: [UInt8], reader: LoopPromise<[UInt8]>?, isOpen: Bool)>(([], nil, true))

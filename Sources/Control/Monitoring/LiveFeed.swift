@@ -8,19 +8,19 @@ import PeerTransport
 import SessionRuntime
 import Telemetry
 
-/// Streams server-sent events to dashboards. While one is open, every node is polled twice a second. Each event is encoded once for all.
+/// Streams server-sent events to dashboards. While any dashboard is open, every node is polled twice a second.
 @LoopActor package final class LiveFeed {
     package nonisolated static let watchersMax = 32
     private static let tickMs = 500
-    /// The timeout for a node that answered the last poll. Together with one tick it stays below the 2 s in which a fault must be shown.
+    /// The timeout for a node that answered the last poll. Timeout plus poll interval must stay below 2 s, the deadline for showing a fault.
     private static let answerMs = 700
-    /// Samples and digests are fetched once in this many ticks.
+    /// Timeline samples and statement digests are fetched once per this many polls.
     private static let tablesTicks = 4
     private static let digestsMax = 10
 
     /// The polling state of one node.
     @LoopActor private final class Source {
-        /// Nil for this node.
+        /// The connection to the node. Nil for the local node, or if not connected.
         var line: PeerClient?
         var isAsked = false
         var wasAsked = false
@@ -35,7 +35,7 @@ import Telemetry
     private var context: NodeContext { observer.context }
     private var watchers: [EventMailbox] = []
     private var sources: [NodeID: Source] = [:]
-    /// Nil while no dashboard is open.
+    /// Counts polls, modulo `ticksPerStatisticsFetch`. Nil while no dashboard is open.
     private var ticks: Int?
     private var told: [String?] = []
 
@@ -46,7 +46,7 @@ import Telemetry
         watchers.removeAll { !$0.isOpen }
         guard watchers.count < Self.watchersMax else { return false }
         watchers.append(watcher)
-        // Send everything again for the new dashboard. The others ignore duplicates.
+        // Resend all data for the new dashboard. Dashboards that are already open ignore the duplicates.
         for source in sources.values { (source.lastEvent, source.lastSampleMs, source.wantsTables) = (nil, 0, true) }
         if ticks == nil { tick() }
         return true
@@ -82,7 +82,7 @@ import Telemetry
         ask(id, source, .report, milliseconds: source.report == nil ? Monitor.reportMs : Self.answerMs) { [self] rows in
             (source.isAsked, source.wasAsked, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
             if id != context.id { sendCluster(onlyNews: true) }
-            // Reconnect for the next poll, because the node's address may have changed.
+            // If the poll failed, close the connection. The next poll reconnects, to the node's new address if it has changed.
             guard let report = source.report else { return source.line.take()?.close() ?? () }
             if report.lastEvent != source.lastEvent { fetchEvents(id, source, upTo: report.lastEvent) }
             if source.wantsTables { fetchTables(id, source) }
@@ -122,7 +122,7 @@ import Telemetry
         send(name) { .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))]) }
     }
 
-    /// Encodes and sends an event on the HTTP loop. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
+    /// Encodes an event once, on the HTTP loop, and sends it to every dashboard. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
     private func send(_ name: String, _ document: @escaping @Sendable () -> JSONValueTree) {
         observer.host.clients.serveHTTP { [watchers] _ in
             let bytes = Array("event: \(name)\ndata: ".utf8) + document().bytes + [0x0a, 0x0a]

@@ -8,12 +8,12 @@ import PeerProtocol
 import PeerTransport
 package import Telemetry
 
-/// Records cluster events in the audit log, and passes them on to the event hook and the other nodes.
+/// Records cluster events in the audit log, and passes them on to `events.command` and the other nodes.
 extension Monitor {
     private static let membersMs = 500
 
-    /// The recent events, except those that unprivileged clients can cause. Entries from before the start lack that flag, so failed logins
-    /// are also excluded by name.
+    /// The recent audit events, except those that unprivileged clients can cause. Entries written before this process started lack
+    /// the `isUnprivileged` flag, so failed logins are also excluded by name.
     var incidents: [AuditLog.Event] { AuditLog.node.last.filter { !$0.isUnprivileged && $0.what != AuditLog.failedLogin } }
 
     /// Records that this node has begun to serve as master.
@@ -42,7 +42,7 @@ extension Monitor {
     func watchMembers() {
         let dueMs = EventLoop.nowMs() + Self.membersMs
         context.loop.after(milliseconds: Self.membersMs) { [self] in
-            // A late timer means that this node stalled. Skip the check, so that pending heartbeats are read first.
+            // A late timer means that this node stalled. Skip the check, because members whose heartbeats are still unread would seem unreachable.
             if EventLoop.nowMs() - dueMs <= Self.membersMs / 2 { noteMembers() }
             watchMembers()
         }
@@ -63,7 +63,7 @@ extension Monitor {
         }
     }
 
-    /// Merges the responses to `MonitoringRequest.events`. It may be called on any thread.
+    /// Merges the nodes' responses to `MonitoringRequest.events` into one history. Safe to call on any thread.
     package nonisolated static func history(_ answers: Answers) -> JSONValueTree {
         let incidents = answers.flatMap { node, rows in
             (rows ?? []).compactMap { row -> Incident? in

@@ -15,21 +15,19 @@ package import Telemetry
 
 /// Collects this node's state and history, and queries the other nodes on demand.
 @LoopActor package final class Monitor {
-    /// The rows are nil for a node that did not respond in time.
+    /// Each node's response to a request. The rows are nil for a node that did not respond in time.
     package typealias Answers = [(node: NodeID, rows: [[String?]]?)]
 
-    /// The timeout for a node's report.
     static let reportMs = 1000
-    /// The timeout for requests that return tables.
     static let tableMs = 3000
 
     let context: NodeContext
     unowned let host: any MonitoredNode
     let command: EventCommand
-    /// The members that this master cannot reach, and since when. `met` holds the members that it currently reaches.
+    /// On a master, the time at which each unreachable member was lost.
     var absent: [NodeID: Int] = [:]
     var met: Set<NodeID> = []
-    /// The number of consecutive checks in which this node was paused and its master was not.
+    /// The number of consecutive checks in which failover was paused on this node but not on its master.
     var pauseMismatches = 0
     private var timeline = Timeline()
     private let startedMs = Int(WallClock.milliseconds())
@@ -62,7 +60,7 @@ package import Telemetry
 
     // MARK: This node
 
-    /// A message for `health`.
+    /// The `health` message about a recent failure of `events.command`, or nil if there was none.
     package var trouble: String? { command.trouble }
 
     private func sampleLater() {
@@ -116,7 +114,7 @@ package import Telemetry
         }
     }
 
-    // MARK: The others
+    // MARK: Other nodes
 
     var others: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
 
@@ -140,7 +138,7 @@ package import Telemetry
         context.loop.after(milliseconds: Self.tableMs) { [id = context.id] in take(id, nil) }
     }
 
-    /// Merges a table from all nodes, with the node ID as first column. A node that does not respond gets a row that says so.
+    /// Returns a fetcher that merges a table from all nodes, with the node ID as first column. An unresponsive node gets a placeholder row.
     private func table(_ inquiry: MonitoringRequest, _ columns: [String]) -> SingleFlight<[[String?]]> {
         let missing: [String?] = Array(repeating: nil, count: columns.count - 1) + ["(this node does not answer)"]
         return SingleFlight(context.loop, restMs: 100) { [unowned self] done in

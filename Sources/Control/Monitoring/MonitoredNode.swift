@@ -5,17 +5,17 @@ package import Replication
 package import SessionRuntime
 package import Telemetry
 
-/// The view of a node that `Monitor` needs.
+/// The node state that `Monitor` reads.
 @LoopActor package protocol MonitoredNode: AnyObject {
     var report: NodeReport { get }
-    /// Nil unless the node is master.
+    /// The cluster's fault tolerance. Nil unless the node is master.
     var redundancy: Redundancy? { get }
-    /// Nil unless the node is a slave.
+    /// The index of the journal, which stores received transactions. Nil unless the node is a slave.
     var journal: JournalIndex? { get }
     /// Whether `.verify` found nodes whose data differs.
     var differs: Bool { get }
     var clients: ClientLoops { get }
     var elections: ElectionDriver { get }
-    /// Stores the pause state (see `MonitoringRequest.pause`). Returns false if that fails.
+    /// Stores whether automatic failover is paused (see `MonitoringRequest.pause`). Returns false if storing fails.
     func keep(pausedFor master: NodeID?) -> Bool
 }

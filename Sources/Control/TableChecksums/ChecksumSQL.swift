@@ -19,7 +19,6 @@ package struct ChecksumSQL: Sendable {
         """,
     ]
 
-    /// The timeout for reading one chunk.
     package static let statementSeconds = 60
     /// The timeout for reading a table without a key, which takes a single statement.
     package static let wholeTableSeconds = 600
@@ -43,14 +42,14 @@ package struct ChecksumSQL: Sendable {
         return "SELECT \(keyExpressions), \(digest) FROM \(source) WHERE \(condition) ORDER BY \(order) LIMIT \(rowsMax)"
     }
 
-    /// Always has an index hint, which views reject. A view that replaced the table would run its owner's functions with the node's
-    /// privileges.
+    /// The FROM clause. It always has an index hint, so that the query fails if a view has replaced the table.
+    /// Reading such a view would run its owner's functions with the node's privileges.
     private var source: String { name.sql + (shape.index.isEmpty ? " USE INDEX ()" : " FORCE INDEX (\(Quoting.name(shape.index)))") }
     private var order: String { shape.key.map { Quoting.name($0.name) }.joined(separator: ",") }
     private var keyExpressions: String { shape.key.map(\.keyExpression).joined(separator: ",") }
     private var digest: String { "MD5(CONCAT_WS('|',\(shape.columns.map(\.checksumPart).joined(separator: ","))))" }
 
-    /// Returns nil if a bound is not a valid key of this table.
+    /// Returns the WHERE condition for the range, or nil if a bound is not a valid key of this table.
     private func condition(_ range: KeyRange) -> String? {
         var parts: [String] = []
         for (bound, isLower) in [(range.after, true), (range.through, false)] {
@@ -68,7 +67,7 @@ package struct ChecksumSQL: Sendable {
         return parts.isEmpty ? "1" : parts.joined(separator: " AND ")
     }
 
-    /// `(a > x OR (a = x AND b > y))`, and with `<=` in the last column for an upper bound.
+    /// Returns `(a > x OR (a = x AND b > y))` for a lower bound, or `(a < x OR (a = x AND b <= y))` for an upper bound.
     private func comparison(_ literals: ArraySlice<String>, _ columns: ArraySlice<ColumnSchema>, _ isLower: Bool) -> String {
         guard let literal = literals.first, let column = columns.first else { return "1" }
         let name = Quoting.name(column.name)

@@ -5,7 +5,7 @@ package struct ColumnSchema: Hashable, Sendable {
     package let name: String
     /// MariaDB's `data_type`, in lower case: `int`, `varchar`, …
     package let type: String
-    /// Set only for a text column.
+    /// The column's character set. Nil unless it is a text column.
     package let characterSet: String?
     package let collation: String?
 
@@ -16,13 +16,13 @@ package struct ColumnSchema: Hashable, Sendable {
         self.collation = collation
     }
 
-    /// How a value is rendered so that equal text implies equal values.
+    /// How a value is converted to text for the checksum, so that different values never yield the same text.
     private enum Form {
         case plain
         case number
         /// A `FLOAT` prints only six digits. Converted to DOUBLE, it prints enough to distinguish it from any other value.
         case floating
-        /// Rendered as a number, because an invalid value and an empty value have the same text.
+        /// Converted to a number, because an invalid ENUM value and an empty one have the same text.
         case member
         case text
         case binary
@@ -61,8 +61,7 @@ package struct ColumnSchema: Hashable, Sendable {
         return "COALESCE(CONCAT(LENGTH(\(value)),':',\(value)),'N')"
     }
 
-    /// Whether a table can be chunked by this column: its values can be written as literals that MariaDB sorts to exactly the same
-    /// position.
+    /// Whether a table can be split into chunks by this column. Its values must have SQL literals that sort exactly like the stored values.
     package var orders: Bool {
         switch form {
         case .plain, .number, .binary: true
@@ -77,14 +76,14 @@ package struct ColumnSchema: Hashable, Sendable {
         return form == .text || form == .binary ? "HEX(\(name))" : name
     }
 
-    /// Returns a part of a `Key` as an SQL literal, or nil if it is malformed. The sender is not trusted to supply SQL.
+    /// Returns one value of a `Key` as an SQL literal, or nil if it is malformed. The value comes from another node and could inject SQL.
     func literal(_ part: String) -> String? {
         switch form {
         case .text:
             guard let characterSet, let collation, part.isHexadecimal, part.utf8.count % 2 == 0 else { return nil }
             return "_\(characterSet) X'\(part)' COLLATE \(collation)"
         case .binary: return part.isHexadecimal && part.utf8.count % 2 == 0 ? "X'\(part)'" : nil
-        // A quoted value would be compared as a floating-point number.
+        // Numbers stay unquoted, because MariaDB would compare a quoted one as a floating-point number.
         case .number: return !part.isEmpty && part.utf8.allSatisfy(Self.isNumericByte) ? part : nil
         case .plain: return !part.isEmpty && part.utf8.allSatisfy(Self.isPlain) ? "'\(part)'" : nil
         case .floating, .member, .large, .other: return nil
@@ -104,7 +103,7 @@ package struct ColumnSchema: Hashable, Sendable {
         }
     }
 
-    /// Formats a part of a `Key` for display.
+    /// Formats one value of a `Key` for display.
     func shown(_ part: String) -> String {
         guard form == .text || form == .binary else { return part }
         let bytes = part.hexadecimalBytes

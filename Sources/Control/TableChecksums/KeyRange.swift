@@ -4,7 +4,7 @@ package struct Key: Hashable, Sendable {
     package init(_ parts: [String]) { self.parts = parts }
 }
 
-/// A range of keys that excludes `after` and includes `through`. A nil bound is unbounded.
+/// A range of row keys. A nil bound means that the range is open at that end.
 package struct KeyRange: Hashable, Sendable {
     package var after: Key?
     package var through: Key?
@@ -20,7 +20,7 @@ package struct KeyRange: Hashable, Sendable {
 /// The row count and checksum of a range on one node.
 package struct RangeChecksum: Hashable, Sendable {
     package let rows: Int
-    /// The decimal sum of 64 bits of each row's MD5. It is independent of row order, but sensitive to duplicate rows.
+    /// The sum of the first 64 bits of each row's MD5, in decimal. Row order does not affect it, but duplicate rows do.
     package let sum: String
 
     package init(rows: Int, sum: String) {

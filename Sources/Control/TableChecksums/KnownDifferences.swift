@@ -11,7 +11,7 @@ package struct KnownDifferences: Hashable, Sendable {
         package static func < (a: Difference, b: Difference) -> Bool { (a.node, a.name) < (b.node, b.name) }
     }
 
-    /// Beyond this many tables, further entries add no useful information.
+    /// The maximum number of differences stored. More would tell an operator nothing new.
     private static let countMax = 1000
     private static let namedMax = 3
 
@@ -38,7 +38,7 @@ package struct KnownDifferences: Hashable, Sendable {
 
     // MARK: Serialization
 
-    /// Three NUL-terminated fields per entry: node, database and table. No name can contain a NUL byte.
+    /// The stored form. Each entry has three NUL-terminated fields: node, database and table. No name can contain a NUL byte.
     package var text: String { all.sorted().map { "\($0.node)\0\($0.name.database)\0\($0.name.table ?? "")\0" }.joined() }
 
     /// Returns nil if the text is malformed.

@@ -1,4 +1,4 @@
-/// The differences between a node's rows of one table and the reference node's.
+/// The differences in one table's rows between a node and the reference node (the master).
 package struct RowDifferences: Equatable, Sendable {
     /// The maximum number of keys reported for each kind of difference.
     package static let namedMax = 10
@@ -14,15 +14,15 @@ package struct RowDifferences: Equatable, Sendable {
         }
     }
 
-    /// Rows that only the reference has.
+    /// Rows that only the reference node has.
     package internal(set) var missing = Rows()
     /// Rows that only this node has.
     package internal(set) var extra = Rows()
-    /// Rows that both have, with different values.
+    /// Rows that both nodes have, with different values.
     package internal(set) var changed = Rows()
     /// For a table without a usable key, the row counts on this node and on the reference.
     package internal(set) var counts: (here: Int, reference: Int)?
-    /// The search stopped early, so there may be more differences.
+    /// Whether the search stopped early, so that there may be more differences.
     package internal(set) var isCut = false
 
     package init() {}

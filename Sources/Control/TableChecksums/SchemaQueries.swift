@@ -1,8 +1,7 @@
 import ClusterModel
 
-/// The statements that a node runs to list its tables and read their definitions.
+/// The statements that a node runs to list its tables and read their schemas.
 package enum SchemaQueries {
-    /// The number of names per page.
     package static let pageRows = 500
 
     /// An SQL list of the system databases, which differ between nodes by design.
@@ -40,7 +39,8 @@ package enum SchemaQueries {
         """
     }
 
-    /// Selects each unique index's columns, primary key first: index, column, and whether it is a non-null, full-length B-tree column.
+    /// Selects one row per column of each unique index, primary key first.
+    /// The fields are the index name, the column name, and whether the column is NOT NULL and indexed in full by a B-tree.
     package static func uniqueKeys(_ name: TableName) -> String {
         """
         SELECT index_name, column_name, IF(sub_part IS NULL AND nullable<>'YES' AND index_type='BTREE',1,0) FROM information_schema.statistics \
@@ -56,7 +56,7 @@ package enum SchemaQueries {
         }
     }
 
-    /// Removes the AUTO_INCREMENT counter, which is not replicated when a rollback leaves a gap.
+    /// Removes the AUTO_INCREMENT counter from `SHOW CREATE` output. It can differ between nodes, because rolled-back inserts are not replicated.
     package static func withoutAutoIncrement(_ definition: String) -> String {
         definition.split(separator: "\n", omittingEmptySubsequences: false).map { line in
             guard line.hasPrefix(")") else { return String(line) }

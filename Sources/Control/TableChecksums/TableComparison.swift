@@ -2,37 +2,37 @@ package import ClusterModel
 
 /// Compares one table across several nodes in chunks by key, and bisects each differing chunk until the rows can be identified.
 ///
-///     cutting ──► summing ──same──► cutting …
-///                    └──differs──► halving ──► summing …  or  listing ──► the next suspect, then cutting …
+///     findingChunkEnd ──► checksumming ──same──► findingChunkEnd …
+///                              └──differs──► bisecting ──► checkingHalf …  or  listing ──► the next differing range or chunk
 ///
-/// Each event is the result of the previous action. Only one action is outstanding at a time.
+/// The caller performs each returned `Action` and passes its result to the matching `receive…` method, which returns the next action.
 package struct TableComparison: Sendable {
     package enum Action: Equatable, Sendable {
-        /// Fetch the key of the given row of the range from this node.
+        /// Fetch the key of the given row of the range from the given node.
         case cut(KeyRange, row: Int, on: NodeID)
         case sum(KeyRange, on: [NodeID])
         case list(KeyRange, rowsMax: Int, on: [NodeID])
         case finished
     }
 
-    /// A differing range with at most this many rows is listed rather than bisected.
+    /// A differing range with more rows than this is bisected. A smaller one is compared row by row.
     package static let listedRows = 100
-    /// The maximum number of rows that a node lists. A range is sized by one node's rows, and another node may have more in it.
+    /// The maximum number of row digests that a node returns for one range. It leaves room for a node that has more rows there than expected.
     package static let listedRowsMax = 400
-    /// The search stops after this many listings of one table, because the difference is evident by then.
+    /// The search stops after this many ranges of one table were compared row by row, because it is evident by then that the table differs.
     package static let listsMax = 50
 
     private enum State: Equatable {
         case cutting
         case summing(KeyRange, isLast: Bool)
         case halving(Suspect)
-        /// Checksumming one half of a suspect range.
+        /// Waiting for the checksums of one half of a differing range.
         case checkingHalf(KeyRange, [NodeID])
         case listing(KeyRange, [NodeID])
         case finished
     }
 
-    /// A range that differs on these nodes. `rows` is the highest row count of any node in the range.
+    /// A range whose checksum on `nodes` differs from the reference node's. `rows` is the highest row count of any node in the range.
     private struct Suspect: Equatable {
         let range: KeyRange
         let nodes: [NodeID]
@@ -59,7 +59,7 @@ package struct TableComparison: Sendable {
     package private(set) var rowsCompared = 0
     package private(set) var findings: [NodeID: RowDifferences] = [:]
 
-    /// `others` are compared with `reference`.
+    /// - Parameter reference: the node that the `others` are compared with.
     package init(reference: NodeID, others: [NodeID], isKeyed: Bool, size: ChunkSize = ChunkSize()) {
         self.reference = reference
         self.others = others
@@ -88,7 +88,7 @@ package struct TableComparison: Sendable {
             state = .summing(range, isLast: isAtEnd)
             return .sum(range, on: [reference] + others)
         case .halving(let suspect):
-            // Rows with the same key cannot be split any further.
+            // Compare the range row by row if the boundary key does not split it.
             guard let key, key != suspect.range.through else { return list(suspect) }
             work.append(.checkHalf(KeyRange(after: key, through: suspect.range.through), suspect.nodes))
             work.append(.checkHalf(KeyRange(after: suspect.range.after, through: key), suspect.nodes))

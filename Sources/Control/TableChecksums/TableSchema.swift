@@ -1,4 +1,4 @@
-/// A table's definition on one node, and the metadata needed to compare its rows.
+/// A table's schema on one node, and the metadata needed to compare its rows.
 package struct TableSchema: Hashable, Sendable {
     package enum Kind: String, Sendable {
         case database = "DATABASE"
@@ -11,14 +11,14 @@ package struct TableSchema: Hashable, Sendable {
     package let kind: Kind
     /// The output of `SHOW CREATE`, without the AUTO_INCREMENT counter.
     package let definition: String
-    /// Empty for an object that has no storage engine.
+    /// The storage engine. Empty for an object that has none, such as a view.
     package let engine: String
     /// Whether the engine supports consistent snapshots.
     package let isTransactional: Bool
     package let columns: [ColumnSchema]
-    /// The index by which the table is chunked. Empty if none is suitable.
+    /// The unique index by which the table is split into chunks. Empty if none is suitable.
     package let index: String
-    /// The columns of that index.
+    /// The columns of the index `chunkIndexName`.
     package let key: [ColumnSchema]
 
     package init(
@@ -54,7 +54,7 @@ package struct TableSchema: Hashable, Sendable {
         }
     }
 
-    /// Describes how another node's definition differs from this one, which is the master's.
+    /// Describes how another node's schema differs from this one, which is the master's.
     package func difference(_ other: TableSchema) -> String {
         if kind != other.kind { return "it is a \(other.kind.rawValue.lowercased()) here, a \(kind.rawValue.lowercased()) on the master" }
         for (own, their) in zip(columns, other.columns) where own != their {

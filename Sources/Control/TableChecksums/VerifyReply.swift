@@ -13,10 +13,10 @@ package struct VerifyReply: Hashable, Sendable {
 
     // MARK: Accessors by request
 
-    /// For `hold`, the last sequence number that the slave may apply. For `snapshot`, the position as a GTID.
+    /// In a reply to `pauseApplying`, the last sequence number that the slave may apply. In a reply to `snapshot`, the snapshot's GTID.
     package var first: String? { field(0) }
 
-    /// For `nodes`, each node's ID and address.
+    /// In a reply to `listNodes`, each node's ID and address.
     package var nodes: [(id: NodeID, address: String)] {
         rows.compactMap { row in
             guard row.count == 2, let id = row[0].flatMap({ NodeID($0) }), let address = row[1] else { return nil }
@@ -28,7 +28,7 @@ package struct VerifyReply: Hashable, Sendable {
         rows.compactMap { row in row.count == 2 ? row[0].map { TableName(database: $0, table: row[1]) } : nil }
     }
 
-    /// For `cut`, the key of the requested row, or nil if the range has fewer rows.
+    /// In a reply to `findBoundary`, the key of the requested row, or nil if the range has fewer rows.
     package var key: Key? {
         let parts = firstRow.compactMap { $0 }
         return parts.isEmpty || parts.count != firstRow.count ? nil : Key(parts)
@@ -47,10 +47,10 @@ package struct VerifyReply: Hashable, Sendable {
         }
     }
 
-    // MARK: Table definitions
+    // MARK: Table schemas
 
-    /// The first row has the kind, engine, transaction support, index, definition and node position. Rows for columns, then key columns,
-    /// follow.
+    /// Encodes a table's schema. The first row has the kind, engine, transaction support, index, CREATE statement and `sequence`.
+    /// One row per column follows, marked `c`, and then one row per key column, marked `k`.
     package init(_ shape: TableSchema?, sequence: UInt64) {
         guard let shape else {
             rows = [[nil, nil, nil, nil, nil, String(sequence)]]
@@ -64,7 +64,7 @@ package struct VerifyReply: Hashable, Sendable {
             }
     }
 
-    /// Nil if the table does not exist.
+    /// In a reply to `readSchema`, the table's schema, or nil if the table does not exist.
     package var shape: TableSchema? {
         guard let kind = field(0).flatMap(TableSchema.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
         func columns(_ mark: String) -> [ColumnSchema] {
@@ -78,6 +78,6 @@ package struct VerifyReply: Hashable, Sendable {
             index: field(3) ?? "", key: columns("k"))
     }
 
-    /// The node's position when it reported the definition.
+    /// The sequence number of the last transaction that the node had applied when it reported the schema.
     package var sequence: UInt64 { field(5).flatMap { UInt64($0) } ?? 0 }
 }

@@ -2,20 +2,20 @@
 package enum VerifyRequest: Hashable, Sendable {
     /// List the cluster's nodes. Sent to the master, which learns of new members first.
     case nodes
-    /// Prepare the database so that snapshots are cheap. Sent to the master.
+    /// Rotate the binlog file if it is large, so that a snapshot's position can be found quickly. Sent to the master.
     case prepare
-    /// List one page of the names that follow `after`.
+    /// List one page of the table and database names that follow `after`.
     case names(database: String?, table: String?, after: TableName?)
-    /// Return the table's definition once the node has applied that sequence number. 0 does not wait.
+    /// Return the table's schema once the node has applied the sequence number `atLeast`. With 0, the node does not wait.
     case shape(TableName, atLeast: UInt64)
     /// Briefly pause applying after the transactions already passed to the database. Sent to a slave.
     case hold
-    /// Open a consistent snapshot once the node has applied that sequence number. Sent to the master.
+    /// Open a consistent snapshot once the node has applied the sequence number `atLeast`. Sent to the master.
     case snapshot(atLeast: UInt64)
-    /// Open a consistent snapshot at exactly that sequence number, then resume applying. Sent to a paused slave.
+    /// Open a consistent snapshot at exactly the given sequence number, then resume applying. Sent to a paused slave.
     case snapshotAt(UInt64)
     case endSnapshot
-    /// `cut`, `sum` and `list` apply to the table of the preceding `shape` request.
+    /// `findBoundary`, `checksum` and `listRows` must name the same table as the preceding `readSchema` request.
     case cut(TableName, KeyRange, row: Int)
     case sum(TableName, KeyRange)
     case list(TableName, KeyRange, rowsMax: Int)

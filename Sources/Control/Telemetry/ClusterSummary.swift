@@ -5,7 +5,7 @@ package import Consensus
 package struct ClusterSummary: Sendable {
     package enum Level: String, Sendable { case well, warning, critical }
 
-    /// Replication lag and database silence are reported as problems above these thresholds.
+    /// Replication lag and an unresponsive database are reported as problems once they exceed these thresholds.
     private static let lagMs = 750
     private static let silentMs = 750
 
@@ -19,7 +19,7 @@ package struct ClusterSummary: Sendable {
         (self.name, self.configuration, self.own, reports) = (name, configuration, own, [own] + others)
     }
 
-    /// A node that was unreachable may still claim to be master, so the latest epoch wins.
+    /// The master's report. A deposed master may still claim the role, so the claim with the highest epoch is used.
     private var master: NodeReport? { reports.filter(\.isMaster).max { $0.epoch < $1.epoch } }
     private var ids: [Int] { Set(configuration.members.map { Int($0.id.rawValue) } + [own.id]).sorted() }
     private func report(_ id: Int) -> NodeReport? { reports.first { $0.id == id } }

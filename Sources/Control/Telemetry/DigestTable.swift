@@ -1,4 +1,5 @@
-/// Statistics for statements that differ only in their literals. At `countMax` digests, the half with the least total time is evicted.
+/// Statistics per digest, that is, per group of statements that differ only in their literals.
+/// When the table is full, the half of the digests with the least total time is evicted.
 package struct DigestTable: Sendable {
     package static let countMax = 1000
     package static let columns = [
@@ -13,12 +14,12 @@ package struct DigestTable: Sendable {
 
     private var entries: [Entry] = []
     private var indexByText: [String: Int] = [:]
-    /// Several shapes can map to one text, because lists of different lengths have different shapes.
+    /// Entry indexes by shape, a hash of the statement without its literals. Lists of different lengths give several shapes for one entry.
     private var indexByShape: [UInt64: Int] = [:]
 
     package init() {}
 
-    /// - Parameter text: returns the statement without its literals. It is called only for a new shape.
+    /// - Parameter text: returns the statement without its literals. It is called only if the hash `shape` is not yet known.
     package mutating func add(_ run: StatementRun, shape: UInt64, text: () -> String) {
         if let place = indexByShape[shape] { return entries[place].tally.add(run) }
         let text = text()
@@ -52,7 +53,7 @@ package struct DigestTable: Sendable {
 
     private func heaviest(_ count: Int) -> [Entry] { Array(entries.sorted { $0.tally.durations.totalUs > $1.tally.durations.totalUs }.prefix(count)) }
 
-    /// Returns rows of `columns` for the digests with the greatest total time.
+    /// Returns one row, with the fields in `columnNames`, for each of the `most` digests with the greatest total time.
     package func rows(most: Int) -> [[String?]] {
         heaviest(most).map { entry in
             let (tally, times) = (entry.tally, entry.tally.durations)

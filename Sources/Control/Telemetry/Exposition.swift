@@ -1,6 +1,6 @@
 /// Writes metrics in Prometheus' text format, with the prefix `ddbnode_`. Source: prometheus.io/docs/instrumenting/exposition_formats.
 package struct Exposition {
-    /// The labels of the exported histogram buckets: 1, 2.5 and 5 in each decade from 100 µs to 100 s. Other buckets have nil.
+    /// The `le` label of each histogram bucket, or nil if it is not exported. Exported bounds are 1, 2.5 and 5 per decade, from 100 µs to 100 s.
     private static let told: [String?] = LatencyHistogram.bounds.enumerated().map { index, bound in
         [0, 4, 7].contains(index % 10) && (100...100_000_000).contains(bound) ? "le=\"\(number(Double(bound) / 1e6))\"} " : nil
     }

@@ -19,7 +19,7 @@ package struct FailoverTimer: Sendable {
     package init(timeoutMs: Int) { self.timeoutMs = timeoutMs }
 
     package mutating func heard(_ master: NodeID, nowMs: Int) {
-        // A master that is handing over keeps sending for a moment.
+        // Forget a handover only if the master has changed or the timeout has passed, because the old master keeps sending for a moment.
         if let told = handover?.toldMs, master != last?.master || nowMs - told > timeoutMs { handover = nil }
         (last, ending) = ((master, nowMs), nil)
     }
@@ -38,7 +38,7 @@ package struct FailoverTimer: Sendable {
     ///   - trouble: the reason why the old master cannot continue, or nil if an operator requested the handover.
     package mutating func handedOver(waitedMs: Int, trouble: String?, nowMs: Int) { handover = (nowMs, waitedMs, trouble) }
 
-    /// Returns nil if this node has not heard from a master since its start.
+    /// Describes the change of master that has just ended. Returns nil if this node has not heard from any master since it started.
     package func change(nowMs: Int) -> Change? {
         guard let last else { return nil }
         let handed = handover.map { ($0.toldMs - $0.waitedMs, $0.trouble.map { "handed over: \($0)" } ?? "handed over, as an operator asked") }

@@ -7,7 +7,7 @@ package struct Incident: Hashable, Sendable {
     package static let takenBack = "what this node's log had beyond the cluster's is cut off"
     /// The events that are copied to every node, because the node that recorded them may be the next to fail.
     package static let shared = [failover, switchover, takenBack]
-    /// The detail key that marks a copied event. Its value is the node that recorded the event.
+    /// The key in `details` that marks an event copied from another node. Its value is the ID of that node.
     package static let origin = "told_by"
 
     package let time: String
@@ -37,8 +37,8 @@ package struct Incident: Hashable, Sendable {
         ])
     }
 
-    /// Merges several nodes' events, oldest first and without duplicates. The summary of a change of master includes the rollbacks it
-    /// caused.
+    /// Merges several nodes' events, oldest first and without duplicates.
+    /// The summary of a failover or switchover also mentions the transactions that it caused to be truncated from a node's log.
     package static func history(_ incidents: [Incident]) -> JSONValueTree {
         var seen: Set<Incident> = []
         let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
@@ -49,7 +49,7 @@ package struct Incident: Hashable, Sendable {
 
     private var epoch: UInt64 { details["epoch"].flatMap { UInt64($0) } ?? 0 }
 
-    /// Returns the first change of master after the rolled-back writes. More changes may have followed before their node returned.
+    /// For a log truncation, returns the change of master that caused it: the first one after the truncated transactions were written.
     private func cause(among changes: [Incident]) -> Incident? {
         guard let written = details["last"].flatMap({ GTID($0) })?.epoch.rawValue else { return changes.first { $0.epoch == epoch } }
         return changes.filter { $0.epoch > written && $0.epoch <= epoch }.min { $0.epoch < $1.epoch }

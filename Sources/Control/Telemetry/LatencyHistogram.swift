@@ -51,6 +51,6 @@ package struct LatencyHistogram: Equatable, Sendable {
 }
 
 extension Int {
-    /// The value divided by 1000, such as `1.234` for 1234. It converts microseconds to milliseconds, or milliseconds to seconds.
+    /// The value divided by 1000, such as `1.234` for 1234. Used to print microseconds as milliseconds, or milliseconds as seconds.
     package var inThousands: String { "\(Double(self) / 1000)" }
 }

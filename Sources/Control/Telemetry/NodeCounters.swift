@@ -1,6 +1,6 @@
 /// The node's counters and latencies since its start.
 package struct NodeCounters: Sendable {
-    /// The time from a commit group reaching the master's disk until a quorum has it.
+    /// How long each group of commits waited, after reaching the master's disk, until a quorum of nodes had stored it.
     package var commitWaits = LatencyHistogram()
     /// The fsync latency of a slave's journal.
     package var syncs = LatencyHistogram()
@@ -8,7 +8,6 @@ package struct NodeCounters: Sendable {
     /// The durations of write outages that ended with this node as master.
     package var failovers = LatencyHistogram()
     package var switchovers = LatencyHistogram()
-    /// Milliseconds since 1970.
     package var lastFailoverMs: Int?
     package var takenBack = 0
     package var snapshotsTaken = LatencyHistogram()
@@ -19,12 +18,12 @@ package struct NodeCounters: Sendable {
     package init() {}
 }
 
-/// The counters of one event loop since the start.
+/// The counters of one event loop since the node started.
 package struct LoopCounters: Sendable {
-    /// Indexed by `StatementGroup`.
+    /// The statement totals, indexed by the raw value of `StatementGroup`.
     package var statements = StatementGroup.allCases.map { _ in StatementCounters() }
     package var slow = 0
-    /// The lateness of the loop's timer, sampled once a second.
+    /// How late the event loop's timer fired, sampled once a second.
     package var delays = LatencyHistogram()
 
     package init() {}

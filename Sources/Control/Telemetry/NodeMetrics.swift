@@ -15,13 +15,11 @@ package struct NodeMetrics: Sendable {
     package var disk: (freeBytes: Int, sizeBytes: Int, isLow: Bool)?
     package var crashes = 0
     package var differs = false
-    /// Milliseconds since 1970.
     package var startedMs = 0
     package var certificateEndsMs: Int?
 
     package init() {}
 
-    /// The metrics in Prometheus' text format.
     package var text: String {
         var out = Exposition()
         writeNodeMetrics(&out)

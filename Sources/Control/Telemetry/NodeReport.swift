@@ -4,7 +4,7 @@ package import ClusterModel
 package struct NodeReport: Equatable, Sendable {
     package var id = 0
     package var epoch = 0
-    /// Nil for a role of a later release.
+    /// The node's role, or nil if it runs a newer release and reports a role that this one does not know.
     package var role: ReportedRole?
     package var state = MemberState.starting
     package var health = ""
@@ -26,9 +26,9 @@ package struct NodeReport: Equatable, Sendable {
     package var isSynchronous = false
     package var isPaused = false
     package var clients = 0
-    /// Changes whenever an event is recorded.
+    /// An opaque value that changes whenever the node records an audit event.
     package var lastEvent = ""
-    /// Nil if the node is not a slave, or its lag is unknown.
+    /// The replication lag. Nil if the node is not a slave, or its lag is unknown.
     package var lagMs: Int?
     package var lagBytes: Int?
     /// How long the database has left a health check unanswered.
@@ -53,7 +53,7 @@ package struct NodeReport: Equatable, Sendable {
     }
 }
 
-/// The wire format has one row for each type of value. Later versions append to the rows.
+/// The wire format has four rows: strings, flags, numbers and optional numbers. New fields must be appended to the end of their row.
 extension NodeReport {
     private var roleName: String {
         get { role?.rawValue ?? "" }

@@ -25,7 +25,7 @@ package enum Probe: Sendable {
     ///   - replicationState: the state that a slave must be in, or nil for any.
     package func passes(_ node: NodeReport, lag: LagLimit? = nil, replicationState: String? = nil) -> Bool {
         let isMaster = node.isMaster && node.isServing
-        // As in Patroni, a slave streams while it receives the log, whether or not it has applied all of it.
+        // As in Patroni, a slave counts as streaming while it receives the log, even if it has not applied all of it.
         let isStreaming = node.hearsMaster && node.state.isReplicating
         let isInState = replicationState.map(MemberState.init(name:)).map { $0 == .streaming ? isStreaming : $0 == node.state } ?? true
         let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != .applyFailed && isInState && lag?.allows(node) ?? true

@@ -10,7 +10,7 @@ package struct Redundancy {
         present = nodes.filter { $0.state != .away && $0.lastSeenMs.map { $0 <= limit } ?? false }
     }
 
-    /// Returns how many more nodes, in the worst case, may fail without stopping writes. A slave counts if it could take over.
+    /// Returns how many more nodes may fail, in the worst case, without stopping writes. Only slaves that could become master count as spares.
     /// - Parameters:
     ///   - copies: the number of nodes that must hold a commit.
     ///   - inSync: the nodes that the witness would vote for, if there is a witness.

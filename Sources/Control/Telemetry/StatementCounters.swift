@@ -1,7 +1,7 @@
 /// The classes by which metrics count statements.
 package enum StatementGroup: Int, CaseIterable, Sendable {
     case read, write, transaction, definition, session, administration
-    /// The statement gate could not classify the statement, or it was refused earlier.
+    /// The statement could not be classified, or was refused before classification.
     case unknown
 
     package var word: String {

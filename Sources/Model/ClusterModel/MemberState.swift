@@ -1,8 +1,8 @@
-/// The state of a node, as `.nodes` shows it and as nodes report it to each other. The names are a released interface.
+/// The state of a node, as `.nodes` shows it and as nodes report it to each other. Clients rely on the names, so they must not change.
 package enum MemberState: Hashable, Sendable, CustomStringConvertible {
     case serving, starting, stopping, removed, streaming, catchingUp, voting, away, unknown, joining, rejoining, takingOver, applyFailed
     case takingSnapshot, needsSnapshot, refused, journalFailed, databaseDown, databaseFailed, databaseSilent, diskFull
-    /// A state of a later release.
+    /// A state that this release does not know, reported by a node that runs a newer one.
     case other(String)
 
     private static let known: [MemberState] = [
@@ -42,6 +42,6 @@ package enum MemberState: Hashable, Sendable, CustomStringConvertible {
 
     /// Whether the node is a slave that receives and applies the log.
     package var isReplicating: Bool { self == .streaming || self == .catchingUp }
-    /// Whether the node does the work of its role.
+    /// Whether the node is operating normally: serving as master, replicating as a slave, or voting as a witness.
     package var isWorking: Bool { isReplicating || self == .serving || self == .voting }
 }

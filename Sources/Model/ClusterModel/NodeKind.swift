@@ -1,4 +1,4 @@
-/// The role that a node is started with and reports. Unlike `Role`, which governs statements, it includes witnesses, which run none.
+/// The role that a node is started with and reports. Unlike `Role`, it includes witnesses, which have no database and run no statements.
 package enum NodeKind: String, Sendable, CaseIterable {
     /// Accepts writes until another node becomes master.
     case master

@@ -1,4 +1,4 @@
-/// One node as another sees it: a row of `.nodes`.
+/// One node's status as seen by the reporting node. It is a row of `.nodes`.
 package struct NodeStatus: Hashable, Sendable {
     package var id: NodeID
     package var role: NodeKind
@@ -7,16 +7,15 @@ package struct NodeStatus: Hashable, Sendable {
     package var state: MemberState
     package var received: Position
     package var applied: Position
-    /// How far the node's applied state is behind the master's clock, or nil if that is unknown.
+    /// The node's replication lag, measured by the master's clock, or nil if it is unknown.
     package var lagMs: Int?
-    /// The time since the node was last heard from. It is 0 for the reporting node, and nil if there was no contact since the master
-    /// started.
+    /// The time since the node was last heard from: 0 for the reporting node, and nil if there was no contact since the master started.
     package var lastSeenMs: Int?
 
-    /// A greater lag is a health problem. The example Prometheus alert has the same threshold.
+    /// A replication lag above this is reported as a health problem. The example Prometheus alert has the same threshold.
     package static let lagMsMax = 10_000
 
-    /// A sentence if the node is not in a working state, or far behind.
+    /// A message for the operator if the node is not working normally or lags too far, and otherwise nil.
     package var problem: String? {
         guard state.isWorking else { return "Node \(id) at \(address) is \(state)." }
         return lagMs.flatMap { $0 > Self.lagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }

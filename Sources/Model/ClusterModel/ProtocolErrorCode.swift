@@ -1,4 +1,4 @@
-/// The error codes of the node itself, which appear where MariaDB's errors have a number.
+/// The codes of errors that the node itself raises. In a reply, such a code takes the place of MariaDB's error number.
 ///
 /// A test compares the table in `Docs/TextProtocol.md` with this list.
 package enum ProtocolErrorCode: String, CaseIterable, Sendable {

@@ -1,8 +1,8 @@
-/// A node's role as clients and operators see it. The names are a released interface.
+/// A node's role as clients and operators see it. Clients rely on the names, so they must not change.
 package enum ReportedRole: String, Sendable, CaseIterable {
     case master
     case slave
-    /// The node knows no master, or was elected and does not serve yet.
+    /// The node knows of no master, or has won an election and does not serve as master yet.
     case candidate
     case witness
 }

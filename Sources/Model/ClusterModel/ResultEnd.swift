@@ -1,4 +1,4 @@
-/// The end of one result of a statement: a result set, or a statement without one. Every layer from the database to the client uses it.
+/// The status that ends a result set, or a statement that returns no rows. Every layer from the database to the client uses this type.
 package struct ResultEnd: Equatable, Sendable {
     /// The number of affected rows. Zero for a result set.
     package var affected: UInt64
@@ -9,13 +9,12 @@ package struct ResultEnd: Equatable, Sendable {
     package var status: ServerStatus?
     /// The server's summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
     package var info: [UInt8]
-    /// The position of the statement's commit. On its way to the client, a read gets the position that the node has applied.
+    /// The log position of the statement's commit. For a read, it is set to the node's applied position before the client gets the reply.
     package var position: Position?
     /// The raw session tracking data of the server's packet.
     package var session: [UInt8]
     /// Whether the server reported a change of session state.
     package var changedSession: Bool
-    /// Whether another result of the same request follows.
     package var more: Bool
 
     package init(

@@ -1,6 +1,6 @@
-/// Redacts MariaDB's error messages for the log, the audit log and `health`. They can quote row data and statements that contain passwords.
+/// Redacts MariaDB's error messages for the log, the audit log and `health`, because the messages can quote row data and passwords.
 package enum ServerMessageRedactor {
-    /// Client data follows these markers. Source: MariaDB's English error messages and its crash report.
+    /// In an error message, client data follows each of these markers. Source: MariaDB's English error messages and its crash report.
     private static let valueMarkers = [
         "Query: ", "Query (0x", "Statement: ", "entry '", "value: '", "record '", "near '", "query '", "value '", "for value ", "value of '",
         "range in '",
@@ -15,7 +15,7 @@ package enum ServerMessageRedactor {
         return String(decoding: bytes[..<end], as: UTF8.self) + "…"
     }
 
-    /// Redacts log lines. A message continues until a line starts with a date or with `ERROR`.
+    /// Redacts MariaDB log lines. After a redacted line, lines are dropped until one starts a new message with a date or `ERROR`.
     /// - Parameter isWhole: Pass false if the first lines may be the remainder of a statement.
     package static func withoutValues(_ lines: [String], isWhole: Bool = true) -> [String] {
         var isWithin = !isWhole

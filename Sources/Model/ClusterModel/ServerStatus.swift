@@ -11,7 +11,7 @@
     package static let cursorExists = ServerStatus(rawValue: 0x0040)
     /// The cursor has no more rows.
     package static let lastRowSent = ServerStatus(rawValue: 0x0080)
-    /// The session's `sql_mode` has NO_BACKSLASH_ESCAPES. Drivers escape values by this flag.
+    /// The session's `sql_mode` has NO_BACKSLASH_ESCAPES. Drivers check this flag to decide how to escape values.
     package static let noBackslashEscapes = ServerStatus(rawValue: 0x0200)
     package static let inReadOnlyTransaction = ServerStatus(rawValue: 0x2000)
     /// The session's `sql_mode` has ANSI_QUOTES.

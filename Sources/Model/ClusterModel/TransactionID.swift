@@ -2,7 +2,7 @@
 package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
     package static let bytesMax = 64
 
-    /// 1 to 64 characters from the set A-Z a-z 0-9 . _ : -
+    /// The ID itself: 1 to 64 characters from the set A-Z a-z 0-9 . _ : -
     package let description: String
 
     /// Returns nil if the text is not a valid ID.
@@ -11,7 +11,6 @@ package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
         description = text
     }
 
-    /// Generates a unique random ID.
     package static func new(prefix: StaticString) -> TransactionID {
         let random = [UInt64.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)].map { String($0, radix: 36) }
         return TransactionID(unchecked: "\(prefix)-\(random[0])-\(random[1])")

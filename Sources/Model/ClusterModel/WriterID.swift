@@ -27,7 +27,7 @@ package struct WriterID: Hashable, Sendable {
     /// The lowest `server_id` reserved for databases that are not the master. Their own writes are not part of the cluster's log.
     package static let idleFirst: UInt32 = 0xffff_ff00
 
-    /// The `server_id` of a slave's database. No master uses it, so the slave applies every master's transactions, even its own earlier ones.
+    /// The `server_id` of a slave's database. MariaDB skips events with its own `server_id`, so a slave needs one that no master ever uses.
     package static func idle(_ node: NodeID) -> UInt32 { idleFirst | (node.rawValue & 0xff) }
 }
 
