@@ -15,7 +15,7 @@ extension Classification {
         return kind
     }()
 
-    /// Whether it may change data, or takes locks as a write does.
+    /// Whether the statement may change data, or takes locks as a write does.
     package var isWrite: Bool { !classes.isSubset(of: Self.readOnlyClasses) }
 
     var writesOrControlsTransaction: Bool { isWrite || transaction != nil }
@@ -23,24 +23,24 @@ extension Classification {
     /// A function or a prepared statement may change data although the text looks like a query.
     var mayChangeData: Bool { transaction == nil && (isWrite || !facts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared])) }
 
-    /// Whether a commit may be part of it. Such a statement may wait for a quorum, and must not be broken off.
+    /// Whether the statement may commit. Such a statement may wait for a quorum, and must not be interrupted.
     package var mayCommit: Bool {
         writesOrControlsTransaction || !facts.isDisjoint(with: [.callsFunction, .callsRoutine, .implicitlyCommits, .executesPrepared])
     }
 
-    /// Whether its reply may reveal data without waiting for a commit, as the reply of a read or a procedure does.
+    /// Whether the reply may reveal data without waiting for a commit, as the reply of a read or a procedure does.
     var mayShowData: Bool {
         transaction == nil && (!classes.isSubset(of: Self.classesWithoutRows) || !facts.isDisjoint(with: [.callsRoutine, .executesPrepared]))
     }
 
-    /// A routine may assign the variables that are its arguments.
+    /// A routine call that names a user variable counts too, because a routine may assign its arguments.
     var assignsUserVariable: Bool {
         !facts.isDisjoint(with: [.setsUserVariable, .assignsUserVariable]) || facts.isSuperset(of: [.callsRoutine, .readsUserVariable])
     }
 
     var beginsWriteTransaction: Bool { transaction == .begin(readOnly: false) || transaction == .setAutocommit(false) }
 
-    /// Whether the client means the following statements to run in a transaction that this one begins.
+    /// Whether the statement begins a transaction in which the client expects its next statements to run.
     var opensTransaction: Bool {
         switch transaction {
         case .begin?, .setAutocommit(false)?, .xa?, .commit(chain: true)?, .rollback(chain: true)?: true
@@ -52,7 +52,6 @@ extension Classification {
 
     var endsWithoutCommit: Bool { rollsBack || transaction == .rollbackToSavepoint || transaction == .begin(readOnly: true) }
 
-    /// Whether it may commit the open transaction.
     package var mayEndInCommit: Bool {
         if !facts.isDisjoint(with: [.implicitlyCommits, .callsRoutine, .executesPrepared]) || classes.contains(.opaque) { return true }
         if classes.contains(.transaction), statementCount > 1 || transaction == nil { return true }
@@ -65,7 +64,7 @@ extension Classification {
 }
 
 extension TransactionVerb {
-    /// Whether it commits the open transaction.
+    /// Whether the verb commits the open transaction.
     package var commits: Bool {
         switch self {
         case .begin, .commit, .setAutocommit(true), .xa: true

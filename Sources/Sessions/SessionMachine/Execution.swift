@@ -1,27 +1,26 @@
 package import ClusterModel
 
-/// An order to run a statement, which the session gives to one of its two executors.
+/// A statement to run, and where and how to run it. The session passes this to its local or its forwarding executor.
 package struct Execution {
     package enum Location: Sendable { case local, master }
 
     package let statement: Statement
     package let location: Location
-    /// Local only: how the client's transaction ID is stored.
+    /// For local execution: how to store the transaction ID that the client gave.
     package var idPlan: TransactionIDPlan?
-    /// Local only: the error that replaces the server's "unknown table".
+    /// For local execution: the error that replaces the server's "unknown table" error.
     package var unknownTableError: ReplyError?
-    /// Master only: the requests that must precede the statement, such as its transaction ID.
+    /// For execution on the master: the requests to send before the statement, such as its transaction ID.
     var prelude: [ForwardingStep] = []
-    /// Master only: the ID that the transaction has already, if the statement is its COMMIT.
+    /// For a COMMIT on the master: the ID that the transaction already has.
     var commitID: TransactionID?
-    /// Master only: whether the statement may be sent again if its reply is lost.
+    /// For execution on the master: whether the statement may be sent again if its reply is lost.
     var isIdempotent = false
     var consistency = ReadConsistency.session
 }
 
-/// How an execution ended.
 package enum ExecutionOutcome: Equatable {
-    /// The client has the reply. `fields` are those of a command's reply.
+    /// The client has received a success reply. `fields` holds the values of that reply if the request was a dot command.
     case succeeded(insertID: UInt64 = 0, fields: [ReplyField] = [])
     /// The client has an error reply. A local executor gives no code if the database ran the statement and raised the error.
     case failed(ReplyError.Code?)
@@ -33,6 +32,6 @@ package enum ExecutionOutcome: Equatable {
     case stateLost
     /// The connection to the master broke after the statement was sent, so its effect is unknown.
     case connectionLost
-    /// The same for a COMMIT whose transaction has an ID. `lostOtherState` is true if the session held more than the transaction.
+    /// The connection broke after sending the COMMIT of a transaction with an ID. `lostOtherState`: more than the transaction was lost.
     case commitInDoubt(TransactionID, lostOtherState: Bool)
 }

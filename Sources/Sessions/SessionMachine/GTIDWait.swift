@@ -11,10 +11,10 @@ struct GTIDWait: Equatable {
 
     let position: Position
     let milliseconds: Int
-    /// The call as the client wrote it, which is the column's name.
+    /// The function call as the client wrote it. It becomes the name of the result column.
     private let call: ArraySlice<UInt8>
 
-    /// Returns nil for any other statement.
+    /// Returns nil unless the SQL is a single call of MASTER_GTID_WAIT with literal arguments.
     init?(_ sql: [UInt8]) {
         let count = Self.prefix.count
         guard sql.count > count, sql.count <= Self.bytesMax, sql[7] | 0x20 == Self.prefix[7],
@@ -33,6 +33,6 @@ struct GTIDWait: Equatable {
         call = sql["select ".utf8.count..<(count + rest.utf8.count)]
     }
 
-    /// A query that returns the function's result.
+    /// Returns a SELECT of the function's result: 0 if the position was reached, -1 on timeout.
     func query(isReached: Bool) -> [UInt8] { Array("SELECT \(isReached ? 0 : -1) AS `".utf8) + call + [UInt8(ascii: "`")] }
 }

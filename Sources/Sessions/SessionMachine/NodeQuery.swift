@@ -4,7 +4,7 @@ import StatementGate
 
 /// A statement that the node answers itself, because the database would answer for a pooled connection instead of the session.
 package enum NodeQuery: Equatable {
-    /// `SELECT @@last_gtid`. Answering it spares the session from keeping the connection of its last write.
+    /// `SELECT @@last_gtid`. Because the node answers it, the session need not keep the connection of its last write.
     case lastGTID(column: String, GTID?)
     /// `SHOW STATUS LIKE 'Ssl_cipher'`
     case tlsCipher

@@ -2,7 +2,7 @@ package import ClusterModel
 
 /// How recent the data of a session's reads must be.
 package struct ReadPolicy {
-    /// The master confirmed its leadership at `position`, after `lastRequest` had arrived. Later requests need another confirmation.
+    /// The master confirmed its leadership at `position`. This covers the requests up to `lastRequestNumber`, which had arrived before.
     private struct Confirmation {
         let position: Position
         let lastRequest: UInt64
@@ -38,7 +38,7 @@ package struct ReadPolicy {
                 + "try again or read on the master")
     }
 
-    /// Returns nil if data of this age is recent enough.
+    /// Returns an error if data of this age exceeds `maxStalenessMs`. An unknown age exceeds any limit.
     func stalenessError(_ stalenessMs: Int?) -> ReplyError? {
         guard let limit = maxStalenessMs, stalenessMs ?? .max > limit else { return nil }
         let reason = stalenessMs.map { "its data may be \($0) ms old" } ?? "it has not heard from its master yet"

@@ -13,7 +13,7 @@ extension ReplyError {
 
     static let switchoverInProgress = ReplyError(.notReady, "the master is being changed; try again shortly")
     static let noLongerMaster = ReplyError(.notMaster, "this node is no longer master; this was not run")
-    /// This code makes the forwarding slave reconnect and replay the session's settings, as after a change of master.
+    /// The `notMaster` code makes the forwarding slave reconnect and replay the session's settings, as after a change of master.
     static let settingsMustBeReplayed = ReplyError(.notMaster, "the database has ended this session's idle connection; this was not run")
 
     static func masterUnreachable(_ reason: String, servesReads: Bool) -> ReplyError {

@@ -7,7 +7,6 @@ package struct SessionContext {
     package var connection: LocalConnection
     /// The position that this node's database has applied.
     package var applied: Position
-    /// The number of the last request that the client has sent.
     package var lastRequest: UInt64
     package var nowMs: Int
 
@@ -23,11 +22,11 @@ package struct NodeConditions {
     package var roleChanges = 0
     package var knowsMaster = false
     package var isStopping = false
-    /// Whether the node has served clients before. Only then do statements wait for a master.
+    /// Statements wait for a master only if the node has served clients before.
     package var wasReady = false
-    /// Whether a switchover makes new writes wait.
+    /// Whether new writes must wait because a switchover is in progress.
     package var holdsWrites = false
-    /// Whether reads work, which an error for a write then mentions.
+    /// Whether the node can serve reads. If so, the error for a failed write says that reads still work.
     package var servesReads = false
     /// The reason why the local database cannot run statements now.
     package var notReady: ReplyError?
@@ -36,9 +35,9 @@ package struct NodeConditions {
     /// The reason why a write could not reach a quorum now.
     package var writeRefusal: ReplyError?
     package var defaultAutocommit = true
-    /// `failover.clientWaitMs`
+    /// How long a statement waits for a master (`failover.clientWaitMs`).
     package var clientWaitMs = 0
-    /// `session.readYourWritesMs`
+    /// How long a read waits for the local database to catch up (`session.readYourWritesMs`).
     package var readWaitMs = 0
 
     package init() {}
@@ -51,9 +50,8 @@ package struct LocalConnection {
     package var status = Status.unpinned
     /// Whether a second, privileged connection holds server-wide locks for the session.
     package var holdsServerLocks = false
-    /// Whether `sql_auto_is_null` is on, so that any query may ask for the last inserted row.
+    /// With `sql_auto_is_null` on, any query may ask for the last inserted row.
     package var findsLastInsertedRow = false
-    /// Whether the open transaction has an ID.
     package var hasTransactionID = false
     package var mode = LexicalMode.standard
 

@@ -11,13 +11,13 @@ import StatementGate
 /// Each statement ends with exactly one `Action.reply`. An event that does not fit the phase is ignored.
 package struct SessionMachine {
     package enum Action {
-        /// Run the gate on this text, then call `classified`.
+        /// Classify and check this SQL with the statement gate, then call `classified`.
         case classify([UInt8], StatementForm)
         /// Call `backoffEnded` after this time.
         case backOff(milliseconds: Int)
         /// Ask the master for its commit position, then call `positionConfirmed`.
         case confirmPosition
-        /// Wait until the local database has applied the position, then call `waitEnded`.
+        /// Wait until the local database has applied the position, then call `positionWaitEnded`.
         case awaitPosition(Position, timeoutMs: Int)
         /// Ask the node how stale its data may be, then call `stalenessMeasured`.
         case measureStaleness
@@ -25,7 +25,7 @@ package struct SessionMachine {
         case explainUnavailability
         /// Have the server parse the text without running it, then call `syntaxChecked`.
         case checkSyntax([UInt8])
-        /// Run the statement, then call `executed`.
+        /// Run the statement, then call `executionEnded`.
         case execute(Execution)
         /// Find out after this time whether the transaction committed, then call `commitLookedUp`.
         case lookUpCommit(TransactionID, afterMs: Int)
@@ -34,11 +34,10 @@ package struct SessionMachine {
     }
 
     package enum Reply: Equatable {
-        /// The executor has written the reply.
+        /// The executor has already written the reply.
         case written
         case error(ReplyError)
         case ok(ResultEnd)
-        /// The node answers the statement itself.
         case answer(NodeQuery)
     }
 
@@ -61,13 +60,12 @@ package struct SessionMachine {
         var form = StatementForm.text
         var number: UInt64 = 0
         var id: TransactionID?
-        /// The statement waits for a master until this time.
         var deadlineMs = 0
         var isFirstAttempt = true
         var hasLocalCursor = false
-        /// Whether it may write on this node as master.
+        /// Whether the statement may write to the local database while this node is master.
         var mayWrite = false
-        /// For a SET that the master must repeat: the lexical mode before it.
+        /// The lexical mode before a SET that must be replayed on the master. Nil for other statements.
         var modeBeforeSetting: LexicalMode?
         var unknownTableError: ReplyError?
     }
@@ -82,7 +80,7 @@ package struct SessionMachine {
 
     package init(roleChanges: Int) { state = SessionState(roleChanges: roleChanges) }
 
-    /// Whether the current statement may write on this node, so that a change of master would break it off.
+    /// Whether the current statement may write on this node, so that a change of master would interrupt it.
     package var isWriting: Bool { request.mayWrite }
     package var isFirstAttempt: Bool { request.isFirstAttempt }
 
@@ -144,7 +142,7 @@ package struct SessionMachine {
         return isReached ? readIfFresh(statement, context) : fail(reads.timeoutError(waitingFor: position, context))
     }
 
-    /// - Parameter milliseconds: nil if the node has not heard from a master yet.
+    /// - Parameter milliseconds: the greatest possible age of the local data, or nil if the node has not heard from a master yet.
     package mutating func stalenessMeasured(_ milliseconds: Int?, _ context: SessionContext) -> [Action] {
         guard case .checkingStaleness(let statement) = phase else { return [] }
         return reads.stalenessError(milliseconds).map { fail($0) } ?? runLocally(statement, context)
@@ -155,7 +153,7 @@ package struct SessionMachine {
         return refuse(statement, current ?? earlier)
     }
 
-    /// Applications know the server's syntax errors, so such an error replaces the gate's.
+    /// Replies with the server's syntax error if it found one, because applications recognize those. Otherwise replies with the gate's error.
     package mutating func syntaxChecked(serverError: ReplyError?, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
         guard case .checkingSyntax(let gateError) = phase else { return [] }
         let code: ReplyError.Code? = if case .failed(let code) = outcome { code } else { nil }
@@ -173,7 +171,7 @@ package struct SessionMachine {
         }
     }
 
-    /// - Parameter outcome: nil if no node could say.
+    /// - Parameter outcome: nil if no node could report the transaction's outcome.
     package mutating func commitLookedUp(_ outcome: TransactionOutcome?, _ context: SessionContext) -> [Action] {
         guard case .resolvingCommit(let statement, let commit) = phase else { return [] }
         switch commit.resolution(outcome, nowMs: context.nowMs, isStopping: context.node.isStopping) {
@@ -190,10 +188,10 @@ package struct SessionMachine {
         }
     }
 
-    /// A killed request that has not run yet never runs.
+    /// Records a KILL of the request. If the request has not run yet, it never will.
     package mutating func killed(request number: UInt64) { killedRequest = number }
 
-    /// The wait that `Action.awaitPosition` began was cancelled by a KILL.
+    /// Called when a KILL has cancelled the wait that `Action.awaitPosition` began.
     package mutating func waitInterrupted() -> [Action] {
         switch phase {
         case .awaitingPosition, .awaitingGTID: fail(.interrupted)
@@ -224,9 +222,9 @@ package struct SessionMachine {
         return attempt(context)
     }
 
-    /// Waits for a master. Returns nil if the statement may not wait any longer.
+    /// Schedules another attempt while the statement waits for a master. Returns nil if it may not wait any longer.
     ///
-    /// A forwarded session waits only during a switchover or after a local refusal. Otherwise its slave looks for the new master.
+    /// A forwarded session waits only during a switchover or after the local database refused it. Otherwise its slave finds the new master.
     private mutating func backOff(_ context: SessionContext, wasRefusedLocally: Bool = false) -> [Action]? {
         let node = context.node
         guard context.nowMs < request.deadlineMs, !node.isStopping, node.wasReady, !state.isForwarded || node.holdsWrites || wasRefusedLocally
@@ -244,7 +242,7 @@ package struct SessionMachine {
     private mutating func admit(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
         if let actions = dropTemporaryTables(verdict, context) { return actions }
         if let error = verdict.refusal {
-            // While there is no master, this node may be about to become it.
+            // No master is known, so this node may soon be elected and then accept the statement.
             if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
             guard state.wantsSyntaxCheck(of: request.sql, refusedWith: error) else { return fail(error) }
             phase = .checkingSyntax(error)
@@ -258,7 +256,7 @@ package struct SessionMachine {
         }
         if let query = state.nodeQuery(statement) { return reply(.answer(query)) }
         if request.isFirstAttempt, let error = state.checkTransactionID(request.id, statement.kind, role: context.node.role) { return fail(error) }
-        // This follows the ID check, so that the rest of a transaction cannot run without the ID of a killed statement.
+        // Check for a kill only after recording the ID. The rest of a killed statement's transaction is then refused, not run without the ID.
         if isKilled(statement) { return fail(.interrupted) }
         let adjustments = state.applyDefaultAutocommit(before: statement, context)
         let actions = dispatch(statement, context)
@@ -281,7 +279,7 @@ package struct SessionMachine {
         }
     }
 
-    /// A statement that begins or ends a transaction only stops waiting, because the statements after it depend on its result.
+    /// A kill does not cancel transaction control statements, because the statements after them depend on their effect.
     private func isKilled(_ statement: Statement) -> Bool { killedRequest == request.number && statement.kind.transaction == nil }
 
     private mutating func dispatch(_ statement: Statement, _ context: SessionContext) -> [Action] {
@@ -370,7 +368,7 @@ package struct SessionMachine {
             return reply(.written)
         case .failed(let code): (refusal, ending) = (code, .written)
         case .rejected(let error):
-            // The database refused a write because of its role. A node that has been a slave throughout would only be refused again.
+            // The database refused a write as read-only. A retry can help only if this node is master or its role has just changed.
             let mayHaveChanged = context.node.role == .master || context.node.roleChanges != state.roleChanges
             if mayHaveChanged, let wait = backOff(context, wasRefusedLocally: true) { return wait }
             (refusal, ending) = (error.code, .error(error))
@@ -405,7 +403,7 @@ package struct SessionMachine {
 
     // MARK: Replies
 
-    /// Refuses a statement. If it was to begin a transaction, the statements that follow it are refused too.
+    /// Refuses a statement. If the statement would have begun a transaction, the rest of that transaction is refused too.
     private mutating func refuse(_ statement: Statement, _ error: ReplyError) -> [Action] {
         state.refusedLocally(statement.kind, error.code)
         return fail(error)

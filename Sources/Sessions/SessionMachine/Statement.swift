@@ -12,24 +12,24 @@ package final class Statement: Sendable {
 
     package static let autocommitOff: [UInt8] = Array("SET autocommit=0".utf8)
 
-    /// Whether it changes autocommit and no other variable.
+    /// Whether the statement changes autocommit and no other variable.
     var setsOnlyAutocommit: Bool {
         guard case .setAutocommit? = kind.transaction else { return false }
         return kind.statementCount == 1 && kind.facts == .setsSessionVariable && !sql.contains(UInt8(ascii: ","))
     }
 
-    /// Whether it may assign DEFAULT, which the classifier counts as switching autocommit on.
+    /// Whether the statement may assign DEFAULT. The classifier treats `SET autocommit=DEFAULT` as switching autocommit on.
     var mentionsDefault: Bool { String(decoding: sql, as: UTF8.self).uppercased().contains("DEFAULT") }
 
-    /// Whether it is a single USE.
+    /// Whether the statement is a single USE.
     package var onlyChangesDatabase: Bool { kind.database != nil && kind.statementCount == 1 }
 
-    /// Whether it reads only the previous statement's warnings or errors.
+    /// Whether the statement reads only the previous statement's warnings or errors.
     package var readsOnlyWarnings: Bool {
         kind.statementCount == 1 && ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))
     }
 
-    /// Whether it reads only one count of the previous statement, and no table.
+    /// Whether the statement reads only the previous statement's row, warning or error count, and no table.
     package var readsOnlyCount: Bool {
         guard sql.count < 40 else { return false }
         let tokens = String(decoding: sql, as: UTF8.self).uppercased().split { $0.isWhitespace || $0 == ";" }
@@ -37,15 +37,15 @@ package final class Statement: Sendable {
     }
 }
 
-/// The statement gate's verdict on a text.
+/// The result of classifying and checking SQL with the statement gate.
 package struct GateVerdict {
     /// Nil if the text could not be classified.
     package var statement: Statement?
-    /// The reason why this node may not run it.
+    /// The reason why this node may not run the statement.
     package var refusal: ReplyError?
     /// Whether a master would accept the text that this slave refuses.
     package var isAllowedOnMaster = false
-    /// The verdict under the session's lexical mode on the master, if that mode differs from the local one.
+    /// The result under the lexical mode that the session has on the master. Nil unless that mode differs from the local one.
     package var otherReading: Result<Statement, ReplyError>?
 
     package init(_ statement: Statement?, refusal: ReplyError? = nil) { (self.statement, self.refusal) = (statement, refusal) }

@@ -2,17 +2,17 @@ import ClusterModel
 import MySQLProtocol
 import StatementGate
 
-/// Decides where a statement runs that the gate has accepted.
+/// Decides where a statement runs after the statement gate has accepted it.
 struct StatementRouter {
     enum Route: Equatable {
-        /// The local database runs it at once.
+        /// The local database runs the statement at once.
         case local
-        /// The local database runs it when its data satisfies the session's consistency level.
+        /// The local database runs the statement once its data satisfies the session's consistency level.
         case consistentRead
-        /// A SET: it runs locally now, and on the master before the next forwarded statement.
+        /// A SET runs locally now, and again on the master before the next forwarded statement.
         case localAndReplayedOnMaster
         case master
-        /// It waits until the switchover is over.
+        /// The statement waits until the switchover is over.
         case afterSwitchover
         case afterPosition(GTIDWait)
         /// This node has become master, and the session's state was on the former one.
@@ -67,7 +67,7 @@ struct StatementRouter {
         let readsDiagnostics = kind.facts.contains(.readsDiagnostics)
         if isPinnedToMaster || readsDiagnostics && lastRanOnMaster { return .master }
         if readsDiagnostics, kind.assignsUserVariable, !kind.isWrite { return .refused(.diagnosticsOnSlave) }
-        // Only the last transaction verb of several statements is known, and an earlier one may begin a write transaction.
+        // Only the last transaction verb of a multi-statement request is known, and an earlier one may begin a write transaction.
         if kind.statementCount > 1, kind.writesOrControlsTransaction { return .master }
         if let verb = kind.transaction { return routeOnSlave(verb, statement) }
         let readsLastValue = context.connection.findsLastInsertedRow || !kind.facts.isDisjoint(with: .readsLastValues)
@@ -91,8 +91,8 @@ struct StatementRouter {
 }
 
 extension SessionFacts {
-    /// These facts create or use state that a later write may need. A user variable is set on the master only, because an expression
-    /// such as UUID() would give each node another value.
+    /// Statements with these facts run on the master, because they create or use state that a later write may need. User variables are set
+    /// only there, because an expression such as UUID() would give each node a different value.
     fileprivate static let needsMaster: SessionFacts = [
         .setsUserVariable, .assignsUserVariable, .temporaryTable, .prepares, .executesPrepared, .deallocates, .locksTables, .unlocksTables,
         .advisoryLock, .opensHandler, .callsRoutine,

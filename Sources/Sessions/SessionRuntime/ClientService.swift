@@ -7,19 +7,19 @@ import NodeLogging
 import PeerProtocol
 import TLS
 
-/// The sessions of one loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
+/// Manages the sessions of one event loop: admits them, disconnects idle and stalled ones, and drains them at shutdown.
 package final class ClientService {
     private static let tickMs = 1000
-    /// One address may hold this fraction of the slots without logging in.
+    /// Clients of one address that have not logged in may hold at most `limits.connectionsMax` divided by this many slots.
     private static let anonymousHostShare = 4
     /// A client that reads nothing of its replies for this long is disconnected, as with MariaDB's `net_write_timeout`.
     private static let unreadMs = 60_000
 
     package let environment: SessionEnvironment
     package private(set) var sessions: [UInt64: ClientSession] = [:]
-    /// The connections that found no free slot, until their first line shows whether they are nodes.
+    /// Connections that found no free client slot. They are held until their first line shows whether they come from another node.
     package let unidentified: PreAuthConnectionLimiter
-    /// HTTP connections take no client slot.
+    /// HTTP connections have their own limit and take no client slot.
     package let httpConnections: PreAuthConnectionLimiter
     private var isReclaiming = false
     private var whenDrained: (() -> Void)?
@@ -58,7 +58,7 @@ package final class ClientService {
         slots.enter(session.identity.isAllowed ? nil : anonymous(session), anonymousPerHostMax: max(1, anonymousPerHostMax))
     }
 
-    /// Disconnects the client that has been anonymous for longest, on whichever loop it is.
+    /// Disconnects the client that has been connected longest without logging in, on whichever loop it is.
     package func evictAnonymousClient() { slots.takeOldestAnonymous()?.evictForNewClient.call() }
 
     private var anonymousPerHostMax: Int { limits.connectionsMax / Self.anonymousHostShare }
@@ -79,7 +79,7 @@ package final class ClientService {
 
     private func evictForHostLimit(_ number: UInt64) {
         guard let session = sessions[number], !session.identity.isAllowed else { return }
-        // A client that waits for the database gives way only when all slots are taken.
+        // A client whose login waits for the database is evicted only when all slots are taken.
         guard !session.identity.isLoggingIn else { return slots.keep(anonymous(session)) }
         let message = "more than \(anonymousPerHostMax) connections of your address have not logged in; log in at once, or connect later"
         session.disconnect(with: ReplyError(.tooManyConnections, message))
@@ -104,7 +104,7 @@ package final class ClientService {
         environment.use(database)
     }
 
-    /// A session that another node forwards learns of the change with its next statement, which can then go elsewhere.
+    /// Notifies every session. A session forwarded by a slave learns of the change only with its next statement, which the slave can redirect.
     package func masterChanged() { for session in Array(sessions.values) { session.masterChanged() } }
 
     package func closeMasterConnections() { for session in Array(sessions.values) { session.closeMasterConnection() } }
@@ -154,11 +154,11 @@ package final class ClientService {
         }
     }
 
-    /// Takes a connection from the longest-idle session that keeps one only for its settings or diagnostics.
+    /// Schedules freeing a pool connection from the longest-idle session that holds one only for its settings or diagnostics.
     private func reclaimConnectionLater() {
         guard !isReclaiming else { return }
         isReclaiming = true
-        // The pool calls this in the middle of its own work.
+        // The work is deferred because the pool calls this method in the middle of changing its own state.
         environment.loop.after(milliseconds: 0) { [self] in
             isReclaiming = false
             guard environment.pool.isLacking else { return }

@@ -31,7 +31,7 @@ package final class ClientSession: TurnEndWork {
     private let onEnd: (UInt64) -> Void
     private var pipeline: RequestPipeline
     private var slaveReplies: ForwardedReplies?
-    /// The number of begun requests without a reply. It exceeds one only for reads that share a lane.
+    /// The number of requests that have begun and have no reply yet. It exceeds one only for a batch of reads (see `SharedReads`).
     private var unanswered = 0
     private var isVerifying = false
     private var inputHasEnded = false
@@ -49,7 +49,7 @@ package final class ClientSession: TurnEndWork {
     package var connectionID: UInt32 { environment.connectionID(session: identity.number) }
     package var database: [UInt8]? { scope.local.database }
     package var lexicalMode: LexicalMode { scope.state.modes(local: statements.local.connection.mode).primary }
-    /// The database's hash of the password that the client proved, if it is known.
+    /// The database's hash of the password that the client logged in with, if it is known.
     package var verifiedCredential: [UInt8]? { identity.account?.passwordHash.map(Digests.sha1) ?? identity.boundConnection?.verifiedCredential }
     var isDriver: Bool { scope.state.isDriver }
     var isIdle: Bool { unanswered == 0 && pipeline.isEmpty }
@@ -61,7 +61,7 @@ package final class ClientSession: TurnEndWork {
 
     // MARK: Events from the front end
 
-    /// - Parameter isInStep: whether the client had all replies when it sent this, and had sent no part of another request.
+    /// - Parameter isInStep: whether the client had received all replies, and had sent no part of another request, when it sent this data.
     package func received(isInStep: Bool) {
         lastActiveMs = EventLoop.nowMs()
         if isIdle, isInStep { scope.state.turnBegan() }
@@ -75,13 +75,13 @@ package final class ClientSession: TurnEndWork {
         proceed()
     }
 
-    /// The client has read enough of its replies for more to follow.
+    /// Called when the client has read enough of its replies for more to be sent.
     package func drained() {
         statements.resume()
         proceed()
     }
 
-    /// The connection is closed, or has turned out to be another node's.
+    /// Called when the connection has closed, or has turned out to come from another node.
     package func ended() {
         guard client.take() != nil else { return }
         scope.replies.statementEnded(scope, isAnswered: false)
@@ -102,13 +102,13 @@ package final class ClientSession: TurnEndWork {
         receiver.onSendBufferDrained = { [weak self] in if let self, !isReadingPaused { client?.resumeReading() } }
     }
 
-    /// Kills the current request. A slave forwards one at a time, and its kill may arrive before that one has begun.
+    /// Kills the current request. In a forwarded session this is the last one received, because the kill may arrive before it has begun.
     package func interrupt() {
         scope.machine.killed(request: scope.state.isForwarded ? pipeline.received : pipeline.begun)
         if !readsBinlog { statements.interrupt() }
     }
 
-    /// Logs in a client of MariaDB's protocol. If that fails after a change of user, the former account may still be logged in.
+    /// Logs in a client of MariaDB's protocol. After a failed change of user, the former account may still be logged in.
     package func logIn(user: String, _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping (ReplyError?) -> Void) {
         identity.logIn(user: user, options, relay) { [self] error in
             if error == nil, let connection = identity.boundConnection { statements.local.connection.bind(to: connection) }
@@ -116,7 +116,7 @@ package final class ClientSession: TurnEndWork {
         }
     }
 
-    /// Answers `.forwarded`. If it succeeds, all later replies go to that slave in the forwarding protocol.
+    /// Answers a slave's `.forwarded` greeting. If the session is accepted, all later replies use the forwarding protocol.
     package func acceptForwarding(from slave: NodeID, version: Int, over channel: Channel) -> Bool {
         if let error = ForwardingGreeting.refusal(of: slave, version: version, environment.node) {
             answer(error)
@@ -129,9 +129,9 @@ package final class ClientSession: TurnEndWork {
         return true
     }
 
-    // MARK: Stock replicas
+    // MARK: MariaDB replicas that read the binlog
 
-    /// The client's route to the local binlog, or nil if it may not read that now.
+    /// The database target from which the client can read the local binlog, or nil if it may not read the binlog now.
     package var binlogTarget: DatabaseTarget? {
         guard identity.isAllowed, environment.node.dataRefusal == nil, var target = environment.database?.target else { return nil }
         target.account = identity.account ?? target.account
@@ -143,7 +143,7 @@ package final class ClientSession: TurnEndWork {
         readsBinlog = true
     }
 
-    /// Returns whether a quorum has the transaction. If not, `later` is called once it has.
+    /// Returns whether a quorum has stored the transaction. If not, `later` is called once a quorum has.
     package func maySend(_ transaction: GTID, later: @escaping () -> Void) -> Bool {
         let position = Position(transaction)
         // A slave's database has only committed transactions.
@@ -267,7 +267,7 @@ package final class ClientSession: TurnEndWork {
     var canGiveUpConnection: Bool { isIdle && statements.local.canGiveUpConnection }
     func giveUpConnection() { statements.local.giveUpConnection() }
 
-    /// The session as `.sessions` lists it.
+    /// The session's row in the output of `.sessions`.
     var row: SessionRow {
         let (nowMs, statement) = (EventLoop.nowMs(), scope.replies.statement)
         let address = identity.account?.host ?? identity.remoteAddress ?? "local"
@@ -298,7 +298,7 @@ extension ClientSession: StatementPipeline {
         guard unanswered == 0 else { return }
         pipeline.answered(unreadBytes: client?.unreadBytes ?? 0)
         (isVerifying, lastActiveMs) = (false, EventLoop.nowMs())
-        // The next request begins at the end of the turn. Begun from here, many cheap requests would nest.
+        // The next request begins at the end of the loop's turn. Beginning it here would recurse deeply if many requests finish at once.
         environment.loop.atTurnEnd(self)
     }
 }

@@ -133,7 +133,7 @@ extension Command {
         }
     }
 
-    /// Whether a witness or a removed node refuses it. `AdminGateway` checks the admin commands.
+    /// Whether a witness or a removed node refuses the command. `AdminGateway` checks the admin commands.
     fileprivate var needsData: Bool {
         switch self {
         case .wait, .id, .outcome, .kill: true

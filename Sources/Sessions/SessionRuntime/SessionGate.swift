@@ -6,7 +6,7 @@ import NodeCore
 import SessionMachine
 import StatementGate
 
-/// Applies the statement gate to a session's texts, under the session's lexical mode and the node's role and settings.
+/// Classifies and checks a session's SQL with the statement gate, under the session's lexical mode and the node's role and settings.
 struct SessionGate {
     private typealias Reading = Result<Classification, ClassificationError>
 
@@ -15,7 +15,7 @@ struct SessionGate {
 
     private var environment: SessionEnvironment { scope.environment }
 
-    /// Returns the verdict, and the mode in which the text was read.
+    /// Returns the verdict, and the lexical mode in which the SQL was parsed.
     func verdict(on text: [UInt8], _ form: StatementForm) -> (GateVerdict, LexicalMode) {
         let (mode, otherMode) = scope.state.modes(local: connection.mode)
         var (sql, reading) = (text, read(text, form, mode))
@@ -34,7 +34,7 @@ struct SessionGate {
         return (verdict, mode)
     }
 
-    /// Classifies a statement whose dynamic SQL has been written out on the master. Returns nil if it has no classification.
+    /// Classifies and checks a statement whose dynamic SQL was replaced by a literal on the master. Returns nil if it has no classification.
     func classifyResolved(_ sql: [UInt8]) throws(ReplyError) -> Classification? {
         let reading = sql.withUnsafeBytes { classify($0, mode: connection.mode, prepared: scope.local.prepared) }
         if let error = refusal(of: reading, as: .master, options) { throw error }

@@ -29,7 +29,7 @@ struct SessionKiller {
             }
             if let id = UInt32(exactly: number), id >= SessionKill.firstID { return perform(order(id, isQuery), isAudited: false, done) }
         }
-        // A hard kill would complete a commit that waits for a quorum.
+        // The kill is always SOFT, because a hard kill would make a waiting commit complete without its quorum.
         let sql = "KILL SOFT \(text)"
         guard identity.isOperator else {
             return environment.authenticator.query(sql, as: identity.account) { result in

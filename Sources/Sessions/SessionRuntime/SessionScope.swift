@@ -44,7 +44,7 @@ protocol StatementExecutor: AnyObject {
 
 /// Receives a client's file for LOAD DATA LOCAL.
 protocol FileReceiver: AnyObject {
-    /// An empty part ends the file.
+    /// Sends the next part of the file. An empty part ends the file.
     func send(file bytes: [UInt8])
     var isFull: Bool { get }
     /// Called once, when the receiver can take more or has closed.

@@ -9,11 +9,10 @@ import StatementGate
 
 /// The queue of requests that a session's statements come from.
 protocol StatementPipeline: AnyObject {
-    /// The number of the last request that the client has sent.
     var lastRequest: UInt64 { get }
     /// The next request, if it is a text statement.
     var nextStatement: (sql: [UInt8], number: UInt64)? { get }
-    /// Begins that statement alongside the current one.
+    /// Begins `nextStatement` while the current statement is still running.
     func beginNextStatement()
     func requestAnswered()
 }
@@ -21,7 +20,7 @@ protocol StatementPipeline: AnyObject {
 /// Performs the actions of a session's `SessionMachine`, and feeds their results back to it. It makes no decisions itself.
 final class StatementDriver {
     let local: LocalExecutor
-    /// It is created when the session first forwards a request.
+    /// Created when the session first forwards a request.
     private(set) var forwarder: ForwardingExecutor?
     /// Nil once the session is closed, which also breaks the reference cycle.
     var pipeline: (any StatementPipeline)?
@@ -117,7 +116,7 @@ final class StatementDriver {
     /// Takes the next request off the queue if it is a read that may share a lane with the current one.
     private func takeNextRead(if isSuitable: (Classification) -> Bool) -> LocalStatement? {
         guard let (sql, number) = pipeline?.nextStatement, !environment.conditions.isStopping,
-            // The wait of the current read must cover this one too.
+            // The leadership confirmation of the current read must cover the next read too.
             scope.machine.reads.position(forRequest: number, lastWrite: .start, roleChanges: environment.conditions.roleChanges) != nil
         else { return nil }
         let (verdict, mode) = gate.verdict(on: sql, .text)
@@ -131,7 +130,7 @@ final class StatementDriver {
 
     // MARK: Transaction outcomes
 
-    /// Calls `done` with nil if no node can say now.
+    /// Calls `done` with the transaction's outcome, or with nil if no node can report it now.
     private func lookUpCommit(_ id: TransactionID, done: @escaping (TransactionOutcome?) -> Void) {
         guard pipeline != nil else { return }
         let lookup = OutcomeLookup(environment)
@@ -203,7 +202,7 @@ final class StatementDriver {
         guard let wait = positionWait.take() else { return _ = forwarder?.interrupt() }
         environment.applied.cancel(wait)
         let actions = scope.machine.waitInterrupted()
-        // The machine knows nothing of a `.wait` command.
+        // No actions means that the wait belonged to a `.wait` command, which the machine does not track.
         if actions.isEmpty { send(.error(.interrupted)) } else { perform(actions) }
     }
 

@@ -5,13 +5,12 @@ import StatementGate
 package struct ForwardedState {
     private static let settingsMax = 256
 
-    /// The session's SET statements, in order.
+    /// The session's SET statements, in the order in which they ran.
     var settings: [[UInt8]] = []
     /// Whether the session switched autocommit off in a statement of its own, which can be replayed between transactions.
     var isAutocommitOff = false
-    /// The position of the session's last write on the master.
     package internal(set) var lastWrite = Position.start
-    /// The pins that the master reported with its last reply.
+    /// The kinds of state that the session has on the master, as reported with the master's last reply.
     package internal(set) var pins: PinReasons = []
     /// The lexical mode that the master reported with its last reply.
     var mode: LexicalMode?
@@ -25,7 +24,7 @@ package struct ForwardedState {
 
     /// Whether reads must go to the master too, because only the master has the session's state.
     var isPinned: Bool { isLossUnreported || isAutocommitOff || !exclusivePins.isEmpty }
-    /// The state that exists on the master only. Last values matter only to the statements that read them.
+    /// The state that exists on the master only. `.lastValues` is left out, because it affects only the statements that read those values.
     var exclusivePins: PinReasons { pins.subtracting([.variables, .lastValues]).union(hasDiverged ? .variables : []) }
     /// Whether closing the connection would lose state that cannot be replayed.
     var hasUnreplayableState: Bool { !exclusivePins.isEmpty && !(isAutocommitOff && exclusivePins == .autocommitOff) }

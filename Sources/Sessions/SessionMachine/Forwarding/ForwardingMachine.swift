@@ -24,7 +24,7 @@ package struct ForwardingMachine {
 
     package enum Disposition { case relay, discard, protocolViolation }
 
-    /// The parts of the session that the master's side must mirror.
+    /// The session's settings that its connection to the master must have too.
     package struct Client {
         let hasAccount: Bool
         let options: LoginOptions
@@ -40,7 +40,7 @@ package struct ForwardingMachine {
 
     /// One request of the session, with the steps that precede it.
     private struct Exchange {
-        /// The first step is in flight once the link is open.
+        /// The steps that have not completed. The first one is in flight once the connection is open.
         var steps: [ForwardingStep]
         /// False for a request that does not depend on the session's transaction, such as `.outcome`.
         var isStatement = false
@@ -49,7 +49,7 @@ package struct ForwardingMachine {
         var isInterrupted = false
         /// The end of the first step's reply, if it has arrived.
         var end: ReplyEnd?
-        /// Whether the client has received part of that reply.
+        /// Whether the client has received part of the first step's reply.
         var hasRelayed = false
 
         var error: ReplyError? { if case .error(let error)? = end { error } else { nil } }
@@ -59,7 +59,7 @@ package struct ForwardingMachine {
     private var link = Link.closed
     private var progress = ReplayProgress()
     private var exchange: Exchange?
-    /// The state that was lost and has not been recorded by `SessionState` yet.
+    /// The session state that was lost with a connection, until `SessionState` records the loss.
     private var lost: PinReasons = []
 
     package var isIdle: Bool { exchange == nil }
@@ -78,12 +78,11 @@ package struct ForwardingMachine {
         return begin(Exchange(steps: steps, isStatement: true, isIdempotent: execution.isIdempotent, commitID: execution.commitID))
     }
 
-    /// Sends a request that does not depend on the session's state.
     package mutating func request(_ step: ForwardingStep, hasAccount: Bool) -> [Action] {
         begin(Exchange(steps: progress.openingSteps(hasAccount: hasAccount) + [step]))
     }
 
-    /// Kills the request. If it has not been sent yet, it never is.
+    /// Kills the current request. A request that has not been sent yet is dropped.
     package mutating func interrupted() -> [Action] {
         guard let first = exchange?.steps.first else { return [] }
         if link == .open, first.isRelayed { return [.sendInterrupt] }
@@ -118,7 +117,7 @@ package struct ForwardingMachine {
         return sendNext()
     }
 
-    /// The master accepted the greeting. Returns nil if no greeting was sent.
+    /// Returns nil if no greeting was sent, which is a protocol violation.
     package mutating func greeted() -> [Action]? {
         guard case .greeting? = exchange?.steps.first else { return nil }
         progress.succeeded(.greeting)
@@ -126,23 +125,23 @@ package struct ForwardingMachine {
         return sendNext()
     }
 
-    /// Part of a reply arrived. `end` is nil if more follows.
+    /// Decides what to do with one part of a reply. `end` is nil if more parts follow.
     package mutating func received(_ end: ReplyEnd?) -> Disposition {
-        // Rows take this path.
+        // This is the fast path for result rows.
         if end == nil, exchange?.hasRelayed == true { return .relay }
         guard let step = exchange?.steps.first else { return .protocolViolation }
         if case .greeting = step { return .protocolViolation }
         if let end { exchange?.end = end }
-        // If that node is no longer master, the statement goes to the next one and the client need not know.
+        // A `notMaster` error is hidden from the client, because the statement will be sent to the next master.
         guard step.isRelayed, exchange?.hasRelayed == true || exchange?.error?.code != .node(.notMaster) else { return .discard }
         exchange?.hasRelayed = true
         return .relay
     }
 
-    /// The reply is complete, and the master has reported the session's state. Returns nil if no reply came first.
+    /// Completes a step when the master reports the session's state, as it does after every reply. Returns nil if no reply came first.
     package mutating func settled(pins: PinReasons, mode: LexicalMode) -> [Action]? {
         guard let current = exchange, let step = current.steps.first, let end = current.end else { return nil }
-        // The master's node may have outlived the session's database connection.
+        // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
         if case .node? = current.error?.code { lost.formUnion(session.exclusivePins.subtracting(pins)) }
         (session.pins, session.mode) = (pins, mode)
         if current.error?.code == .node(.connectionLost), pins.isEmpty {
@@ -193,7 +192,7 @@ package struct ForwardingMachine {
         case .setting(let sql):
             let text = String(decoding: sql.prefix(80).filter { $0 >= 0x20 }, as: UTF8.self)
             guard error.isPermanent else { return finish(.rejected(error.adding("the master's answer to this session's \(text); this was not run"))) }
-            // Replayed before every statement, this setting would let none through.
+            // The refused setting is dropped. Otherwise it would be replayed before every later statement and make each one fail.
             session.settings.remove(at: progress.settingCount)
             let note = "the master's answer to this session's \(text), which does not count there from now on; this was not run"
             return finish(.rejected(error.adding(note)))
@@ -202,7 +201,7 @@ package struct ForwardingMachine {
 
     // MARK: Loss of the connection
 
-    /// The connection broke, could not be opened, or was given up.
+    /// Handles a connection that broke, could not be opened, or was abandoned.
     package mutating func connectionLost(reason: String) -> [Action] {
         guard let current = exchange, isRequestInFlight else {
             return abandon(reason: exchange?.error.map { "the master answered \($0.explanation)" } ?? reason)
@@ -215,7 +214,7 @@ package struct ForwardingMachine {
             session.isLossUnreported = mayHaveState
             return [.disconnect] + finish(Self.outcome(end))
         }
-        // A reply that ended without being relayed said that the node is no longer master.
+        // A complete reply that was not relayed is a `notMaster` error, so the statement did not run.
         let didNotRun = !current.hasRelayed && (current.end != nil || current.isIdempotent)
         guard current.isStatement, !didNotRun else { return abandon(reason: current.error.map { "the master answered \($0.explanation)" } ?? reason) }
         let wasAutocommitOff = session.isAutocommitOff
@@ -228,7 +227,7 @@ package struct ForwardingMachine {
         return [.disconnect] + finish(.commitInDoubt(id, lostOtherState: lostOtherState))
     }
 
-    /// Closes the connection when no statement can have run. If no statement reports the lost state now, the next one does.
+    /// Closes the connection when no statement can have run. Lost state is reported to the current statement, or else to the next one.
     private mutating func abandon(reason: String) -> [Action] {
         let hadState = session.isLossUnreported || session.hasUnreplayableState
         lost = abandonState()
@@ -260,18 +259,18 @@ package struct ForwardingMachine {
         return lost
     }
 
-    /// Gives up the connection and the settings. The session's reads still see its writes.
+    /// Drops the connection and the recorded settings. The last write position is kept, so that the session's reads still see its writes.
     mutating func forgetSettings() {
         closeLink()
         (session.settings, session.isAutocommitOff, session.isLossUnreported) = ([], false, false)
     }
 
-    /// The lost transaction is accounted for. The next statement reports any other lost state.
+    /// Called when the outcome of a lost COMMIT is known. If other state was lost too, the next statement reports that.
     mutating func commitResolved(lostOtherState: Bool) { (lost, session.isLossUnreported) = ([], lostOtherState) }
 
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }
 
-    /// A SET succeeded locally. `newMode` is the lexical mode after it, if it changed that mode.
+    /// Records a SET that succeeded locally, for replay. `newMode` is the new lexical mode, or nil if the SET did not change it.
     mutating func settingMade(_ sql: [UInt8], newMode: LexicalMode?) {
         session.settings.append(sql)
         if let newMode, session.mode != nil { session.mode = newMode }

@@ -3,7 +3,7 @@ package import MySQLProtocol
 
 /// One request on a session's connection to the master.
 package enum ForwardingStep {
-    // These steps bring the connection up to the session's state.
+    // These steps replay the session's state on a new or outdated connection.
     case greeting
     case login
     case options(LoginOptions, isDriver: Bool)
@@ -18,10 +18,10 @@ package enum ForwardingStep {
     case commitID(TransactionID)
     case statement(Statement)
     case closeCursor(UInt32)
-    /// `.outcome`. If the node asks for itself, the client does not see the reply.
+    /// The `.outcome` command. `isForClient` is false if the node asks for its own use, and the client then does not see the reply.
     case outcome(TransactionID, isForClient: Bool)
 
-    /// Whether the reply goes to the client.
+    /// Whether the master's reply to this step is passed on to the client.
     var isRelayed: Bool {
         switch self {
         case .statement, .closeCursor: true
@@ -30,7 +30,7 @@ package enum ForwardingStep {
         }
     }
 
-    /// Whether it is the client's request or is meaningless without it.
+    /// Whether the step is the client's request itself, or has no purpose without that request.
     var belongsToRequest: Bool {
         switch self {
         case .transactionID, .commitID: true
@@ -51,19 +51,19 @@ struct ReplayProgress {
 
     func openingSteps(hasAccount: Bool) -> [ForwardingStep] { isGreeted ? [] : hasAccount ? [.greeting, .login] : [.greeting] }
 
-    /// Returns the steps that the connection lacks, after the opening ones.
+    /// Returns the steps that the connection still needs, apart from the greeting and the login.
     func steps(to client: ForwardingMachine.Client, _ session: ForwardedState, _ consistency: ReadConsistency) -> [ForwardingStep] {
         var steps: [ForwardingStep] = []
         if client.options != options || client.isDriver != isDriver { steps.append(.options(client.options, isDriver: client.isDriver)) }
         if let wanted = client.database, wanted != database { steps.append(.database(wanted)) }
         steps += session.settings[settingCount...].map { .setting($0) }
         if session.isAutocommitOff, !isAutocommitOff { steps.append(.autocommitOff) }
-        // A master satisfies the other consistency levels anyway.
+        // Only `linearizable` needs to be sent, because a master always satisfies the other consistency levels.
         if (consistency == .linearizable) != isLinearizable { steps.append(.consistency(consistency)) }
         return steps
     }
 
-    /// The master lost the session's database connection, and kept only the login and the options.
+    /// Called when the master has lost the session's database connection. Only the login and the options remain there.
     mutating func databaseStateLost() { (database, settingCount, isAutocommitOff) = (nil, 0, false) }
 
     mutating func succeeded(_ step: ForwardingStep) {

@@ -27,7 +27,7 @@ package struct LocalState {
         ([.assignsUserVariable, .callsRoutine], .assignedVariables),
         (.temporaryTable, .temporaryTables), (.prepares, .prepared), (.locksTables, .tableLocks), (.advisoryLock, .advisoryLocks),
         (.opensHandler, .handlers), (.beginsBackup, .backupStage), (.locksForBackup, .backupLock),
-        // These values cannot be copied to another connection, and a client that read one will read it again.
+        // Sequence values and `@@last_gtid` cannot be copied to another connection, and a client that read one will read it again.
         ([.advancesSequence, .readsLastGTID], .lastValues),
     ]
     private static let unpinningFacts: [(SessionFacts, PinReasons)] = [
@@ -40,7 +40,7 @@ package struct LocalState {
     package private(set) var prepared = PreparedStatements()
     /// The SET statements that the session's next connection must run first. Nil unless the session gave up a connection with settings.
     package private(set) var settingsToReplay: [[UInt8]]?
-    /// Whether the node cannot repeat the session's login, so that the session ends with its connection.
+    /// Whether the node cannot repeat the session's login on another connection. The session then ends with its current connection.
     package private(set) var isBoundToLogin = false
     package private(set) var hasRunStatement = false
     package var database: [UInt8]?
@@ -49,7 +49,7 @@ package struct LocalState {
     package var lastGTID: GTID?
     private var hasUnreplayableSettings = false
     private var lastWasWrite = false
-    /// The state of lost connections that has not been reported yet.
+    /// The session state that was lost with a connection, until the loss is reported.
     private var lost: PinReasons = []
 
     package var pins: PinReasons { connection.pins }
@@ -58,12 +58,12 @@ package struct LocalState {
     package var hasWritten: Bool { connection.hasWritten }
     var features: TransactionFeatures { connection.features }
     var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOff) ?? false }
-    /// Whether settings that can be replayed are the only reason for the pin.
+    /// Whether the session is pinned to its connection only by settings that can be replayed on another.
     var isPinnedOnlyBySettings: Bool { !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings }
 
     // MARK: Statements
 
-    /// The database ran the statement, with or without success.
+    /// Records the effects of a statement that the database ran, whether or not it succeeded.
     package mutating func ran(_ kind: Classification, isDriver: Bool) {
         let facts = kind.facts
         lastWasWrite = kind.isWrite
@@ -76,7 +76,7 @@ package struct LocalState {
         for (fact, pin) in Self.unpinningFacts where facts.contains(fact) { connection.pins.remove(pin) }
     }
 
-    /// Follows `ran`. Returns whether the statement may have left state in the connection that does not pin the session.
+    /// Call after `recordExecution`. Returns whether the statement may have left state in the connection that does not pin the session.
     ///
     /// - Parameter changedSession: whether the server reported a change of session state.
     package mutating func succeeded(_ kind: Classification, changedSession: Bool) -> Bool {
@@ -89,7 +89,7 @@ package struct LocalState {
         return isHiddenChange && restoresItself
     }
 
-    /// Follows `ran`. LOCK TABLES releases the earlier locks before it fails, unless it could not be parsed (error 1064).
+    /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse (error 1064).
     package mutating func failed(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
         if kind.facts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
     }
@@ -98,7 +98,7 @@ package struct LocalState {
 
     package mutating func statementEnded() { hasRunStatement = true }
 
-    /// The server reported the connection's status after a statement.
+    /// Updates the pins from the connection's status after a statement.
     package mutating func statusReported(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, hasTransactionID: Bool) {
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.features = [] }
@@ -120,7 +120,7 @@ package struct LocalState {
     mutating func autocommitSwitchedOff() { connection.pins.insert(.autocommitOff) }
     mutating func autocommitMovedToMaster() { settingsToReplay?.removeAll { $0 == Statement.autocommitOff } }
 
-    /// The session gives up its connection, if it has one, and loses nothing: the next connection replays these settings.
+    /// Records that the session gave up its connection, if it had one, without losing state: the next connection replays `settings`.
     mutating func suspended(replaying settings: [[UInt8]], hadConnection: Bool) {
         if hadConnection {
             connectionLost()
@@ -134,7 +134,7 @@ package struct LocalState {
         connection.pins.insert(.variables)
     }
 
-    /// The setting would fail again, so it is dropped after the client has had its error.
+    /// Drops a setting whose replay failed, because it would fail again before every later statement.
     package mutating func replayRejected(_ setting: [UInt8]) { settingsToReplay?.removeAll { $0 == setting } }
 
     // MARK: Connections
@@ -149,7 +149,7 @@ package struct LocalState {
         return lost
     }
 
-    /// The session continues on a connection with this state. Returns the state of the connection that it leaves.
+    /// Replaces the current connection's state with `other`, and returns the replaced state.
     package mutating func switchConnection(to other: ConnectionState) -> ConnectionState {
         defer { connection = other }
         return connection

@@ -22,13 +22,13 @@
     package static let backupStage = PinReasons(rawValue: 1024)
     package static let backupLock = PinReasons(rawValue: 2048)
     package static let cursors = PinReasons(rawValue: 4096)
-    /// A login that the node cannot repeat.
+    /// The node cannot repeat the session's login on another connection.
     package static let login = PinReasons(rawValue: 8192)
-    /// The client knows the connection's ID.
+    /// The client has read the database connection's ID, so the ID must not change.
     package static let connectionID = PinReasons(rawValue: 16384)
 
     /// With autocommit off, any statement begins a transaction.
     var mayHaveTransaction: Bool { !isDisjoint(with: [.transaction, .autocommitOff]) }
-    /// A procedure may have created one too.
+    /// `.assignedVariables` counts too, because it is set after a procedure call, and a procedure may create a temporary table.
     package var mayHaveTemporaryTables: Bool { !isDisjoint(with: [.temporaryTables, .assignedVariables]) }
 }

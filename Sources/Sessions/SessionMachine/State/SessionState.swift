@@ -4,7 +4,7 @@ package import StatementGate
 
 /// The state that a session keeps between statements: in the local database, on the master, and about state that it has lost.
 ///
-/// It moves settings between the two sides when the node's role changes, and records a loss when state cannot be moved.
+/// When the node's role changes, settings move between the local database and the master. State that cannot move is recorded as lost.
 package struct SessionState {
     /// A change to the session's connections that follows from a change of state.
     package enum Adjustment: Equatable {
@@ -20,11 +20,10 @@ package struct SessionState {
     package var local = LocalState()
     package var master = ForwardingMachine()
     package var ids = TransactionIDs()
-    /// The options that the client chose at login.
     package var options = LoginOptions()
-    /// Whether the client is a MariaDB driver, which must see no difference from a database server.
+    /// Whether the client uses MariaDB's protocol. Such a client must see no difference between the node and a database server.
     package private(set) var isDriver = false
-    /// Whether a slave forwards this session. That slave then tracks losses and replays settings.
+    /// Whether a slave forwards this session to this node. That slave, not this node, then tracks lost state and replays settings.
     package private(set) var isForwarded = false
     /// Whether the driver has enabled multi-statement requests.
     package var allowsMultipleStatements = true
@@ -34,7 +33,7 @@ package struct SessionState {
     private(set) var lastRanOnMaster = false
     /// The node's number of role changes when the session last ran a statement.
     private(set) var roleChanges: Int
-    /// How often the client has sent requests after it had all earlier replies.
+    /// The number of client turns so far. A turn begins when the client sends a request after it has received all earlier replies.
     private var turn: UInt64 = 0
     /// Whether the driver has been told that autocommit is off, although no connection has that setting yet.
     private var owesAutocommitOff = false
@@ -45,7 +44,7 @@ package struct SessionState {
 
     package mutating func began(_ options: LoginOptions, isDriver: Bool, _ node: NodeConditions) {
         (self.options, self.isDriver) = (options, isDriver)
-        // A slave sends the state of a session that it forwards, so that session has no default.
+        // The default does not apply to a forwarded session, because its slave sends the autocommit setting explicitly.
         owesAutocommitOff = isDriver && !isForwarded && !node.defaultAutocommit
     }
 
@@ -65,13 +64,13 @@ package struct SessionState {
     /// The pins that a forwarded session reports to its slave. A broken transaction counts as open until its ROLLBACK.
     package var reportedPins: PinReasons { brokenTransactionError == nil ? local.pins : local.pins.union(.transaction) }
 
-    /// Returns the lexical mode of the next statement. If it may run on either side and their modes differ, `other` is the master's.
+    /// Returns the lexical mode of the next statement. `other` is the master's mode, if that differs and the statement could run there too.
     package func modes(local mode: LexicalMode) -> (primary: LexicalMode, other: LexicalMode?) {
         guard !local.inTransaction, let remote = master.session.mode, remote != mode else { return (mode, nil) }
         return master.session.isPinned ? (remote, nil) : (mode, remote)
     }
 
-    /// On a slave, PREPARE runs on the master, except in a READ ONLY transaction.
+    /// Returns the prepared statements that the session can execute. A slave prepares on the master, except in a READ ONLY transaction.
     package func preparedStatements(role: Role) -> PreparedStatements {
         role == .master || local.inTransaction || master.session.prepared.isEmpty ? local.prepared : master.session.prepared
     }
@@ -101,8 +100,8 @@ package struct SessionState {
 
     /// Gives a driver's session the server's default `autocommit=0`, although pooled connections have autocommit on.
     ///
-    /// The switch waits for the first statement that could notice it. A login on a slave then needs no master, and a driver that begins
-    /// with `SET autocommit=1` keeps reading locally.
+    /// Autocommit is switched off only before the first statement that it could affect. A login on a slave therefore needs no master, and a
+    /// driver that begins with `SET autocommit=1` keeps reading locally.
     mutating func applyDefaultAutocommit(before statement: Statement, _ context: SessionContext) -> [Adjustment] {
         guard owesAutocommitOff, !statement.form.isPreparation else { return [] }
         let setsNames = SQLText.firstWords(2, of: statement.sql) == "SET NAMES" && !statement.sql.contains(UInt8(ascii: ","))
@@ -131,7 +130,7 @@ package struct SessionState {
         connection.status != .unpinned && local.isPinnedOnlyBySettings && !connection.holdsServerLocks && loss == nil
     }
 
-    /// Gives up the pinned connection. The caller applies `Adjustment.suspendLocalConnection`.
+    /// Gives up the pinned connection. The caller must apply `ConnectionAdjustment.suspendLocalConnection`.
     package mutating func suspend() { suspend(autocommitOff: local.pins.contains(.autocommitOff), hadConnection: true) }
 
     private mutating func suspend(autocommitOff: Bool, hadConnection: Bool) {
@@ -193,7 +192,7 @@ package struct SessionState {
         ids.transactionMoved()
     }
 
-    /// Returns an error if the statement belongs to a transaction that has lost its ID. A client may have pipelined it.
+    /// Returns an error if the statement belongs to a transaction that has lost its ID. A pipelining client may not know of the loss yet.
     mutating func checkTransactionID(_ id: TransactionID?, _ kind: Classification, role: Role) -> ReplyError? {
         if kind.rollsBack {
             brokenTransactionEnded()
@@ -234,7 +233,7 @@ package struct SessionState {
         guard role == .master, !isForwarded, kind.facts.contains(.setsSessionVariable) || kind.transaction == .setCharacteristics,
             !statement.setsOnlyAutocommit
         else { return }
-        // A one-time setting may have been used up already, and a prepared statement is gone with its connection.
+        // Two kinds of SET cannot be replayed: one that applies only once, and one that ran as a prepared statement, which its connection owns.
         guard master.session.canRecordSetting, !kind.setsOnce, !kind.facts.contains(.executesPrepared) else { return local.unreplayableSettingMade() }
         master.settingMade(statement.sql, newMode: nil)
     }
@@ -263,7 +262,7 @@ package struct SessionState {
         if let id {
             execution.prelude = [.transactionID(id)]
         } else if isDriver, !isPreparation, kind.transaction == .commit(chain: false), kind.statementCount == 1 {
-            // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and asks for it.
+            // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks up the outcome itself.
             execution.commitID = ids.onMaster
             if ids.onMaster == nil, master.session.hasWritten { execution.prelude = [.commitID(.new(prefix: "commit"))] }
         }
@@ -278,16 +277,16 @@ package struct SessionState {
         }
         guard case .succeeded(let insertID, _) = outcome else { return }
         if !statement.form.isPreparation { master.statementSucceeded(statement) }
-        // Local functions and views may read it.
+        // Functions and views in later local reads may call LAST_INSERT_ID().
         if insertID != 0 { local.lastInsertID = insertID }
     }
 
-    /// Records the loss that a forwarded statement's final outcome implies.
+    /// Records the session state, if any, that was lost when a forwarded statement ended with this outcome.
     mutating func forwardingEnded(_ outcome: ExecutionOutcome, _ kind: Classification) {
         let isOpen = master.session.pins.mayHaveTransaction
         switch outcome {
         case .failed(.node(let code)?): recordLoss(master.takeLost(), during: kind, refusal: .node(code), isTransactionOpen: isOpen)
-        // An error of the database leaves the session as it would on a direct connection.
+        // After an error from the database, the client sees the same state as on a direct connection, so no loss is recorded.
         case .succeeded, .failed: break
         case .rejected(let error): recordLoss([], during: kind, refusal: error.code, isTransactionOpen: isOpen)
         case .masterUnreachable: recordLoss([], during: kind, refusal: .node(.masterUnreachable))
@@ -296,7 +295,7 @@ package struct SessionState {
         }
     }
 
-    /// Whether the broken connection did the statement's work: a driver's ROLLBACK, when nothing but the transaction was lost.
+    /// Whether a driver's ROLLBACK counts as successful because the connection broke and only the transaction was lost.
     func lossCompletes(_ kind: Classification) -> Bool {
         isDriver && kind.transaction == .rollback(chain: false) && kind.statementCount == 1 && loss == nil
     }
@@ -310,7 +309,7 @@ package struct SessionState {
         loss = StateLoss(lost, during: kind, refusal: refusal, isTransactionOpen: isTransactionOpen, mayHaveRun: mayHaveRun, turn: turn) ?? loss
     }
 
-    /// Decides whether a statement may run after a loss, and ends the loss if it may.
+    /// Decides whether a statement may run after session state was lost. Clears the recorded loss unless the statement is refused.
     mutating func fateAfterLoss(of kind: @autoclosure () -> Classification?) -> StateLoss.Fate {
         guard let fate = loss?.fate(of: kind(), inTurn: turn) else { return .run }
         switch fate {

@@ -1,15 +1,15 @@
 package import ClusterModel
 
-/// The fate of a transaction that has an ID.
+/// Whether a transaction that has an ID was committed.
 package enum TransactionOutcome: Equatable, Sendable {
-    /// A quorum has it. Its GTID is unknown for a moment after the commit.
+    /// A quorum has stored the transaction. The GTID is nil for a moment after the commit.
     case committed(GTID?)
-    /// It is still open, or it waits for a quorum.
+    /// The transaction is still open, or waits for a quorum.
     case open
-    /// It is not committed, and will not be unless it is sent again.
+    /// The transaction is not committed, and will not be unless the client sends it again.
     case notCommitted
 
-    /// The reply to `.outcome`.
+    /// The reply to the `.outcome` command.
     package var fields: [ReplyField] {
         switch self {
         case .committed(let gtid): [.text("outcome", "committed"), .text("gtid", Position(gtid).description)]
@@ -27,7 +27,7 @@ struct LostCommit {
         case committed(GTID?)
         case rolledBack
         case askAgain(afterMs: Int)
-        /// No node could say in time.
+        /// No node reported the outcome before the deadline.
         case unknown
     }
 

@@ -13,7 +13,7 @@ struct StateLoss {
         case refuse(ReplyError)
     }
 
-    /// A client can do without this state, or restores it by itself.
+    /// The kinds of state that a client can do without, or restores by itself.
     private static let replaceable: PinReasons = [.transaction, .autocommitOff, .variables, .lastValues, .cursors, .connectionID]
 
     /// Whether a transaction was open or about to begin, so that the client must end it.
@@ -21,7 +21,7 @@ struct StateLoss {
     private var wasAutocommitOff: Bool
     /// The code of the error that reported the loss.
     private let code: ProtocolErrorCode
-    /// The client's turn in which the loss was reported. The client sent that turn's requests before it knew.
+    /// The client turn (see `SessionState.clientTurnCount`) in which the loss was reported. Its requests were sent before the client knew.
     private let turn: UInt64
     /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may simply retry it.
     let isCleanRollback: Bool
@@ -44,7 +44,7 @@ struct StateLoss {
         self.turn = turn
     }
 
-    /// - Parameter kind: nil for a text that the gate cannot classify.
+    /// - Parameter kind: the next statement's classification, or nil if the gate cannot classify it.
     func fate(of kind: Classification?, inTurn current: UInt64) -> Fate {
         if let kind, kind.rollsBack { return wasAutocommitOff ? .switchAutocommitOff : .run }
         guard current > turn else { return .refuse(refusal) }
@@ -57,7 +57,7 @@ struct StateLoss {
         }
     }
 
-    /// The statements after a refused BEGIN must not run under autocommit either.
+    /// Records a refused statement. If it was a BEGIN, the statements after it must be refused too, or they would run under autocommit.
     mutating func refused(_ kind: Classification?) {
         guard let kind, kind.opensTransaction else { return }
         awaitsRollback = true

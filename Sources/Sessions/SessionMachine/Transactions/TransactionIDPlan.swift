@@ -1,7 +1,7 @@
 package import ClusterModel
 import StatementGate
 
-/// How a statement's ID is stored. The ID is a row that the transaction itself inserts, so it exists exactly if the transaction commits.
+/// How to store a transaction ID. The transaction itself inserts the ID as a row, so the row exists if and only if the transaction commits.
 package struct TransactionIDPlan: Equatable {
     package enum Step {
         /// The statement is a transaction of its own: begin one and store the ID. The next step is `commit`.
@@ -50,7 +50,7 @@ package struct TransactionIDPlan: Equatable {
     }
 }
 
-/// The features of an open transaction after which it can no longer get an ID.
+/// The features that an open transaction has used and that prevent giving it an ID.
 struct TransactionFeatures: OptionSet {
     let rawValue: UInt8
 

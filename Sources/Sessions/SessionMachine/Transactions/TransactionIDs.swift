@@ -4,17 +4,17 @@ package import ClusterModel
 package struct TransactionIDs {
     /// The ID for the next statement's transaction.
     package var next: TransactionID?
-    /// The ID that an open transaction was to get and does not have. Nothing but ROLLBACK runs while it is set.
+    /// The ID that should have been stored in an open transaction but was not. While this is set, only ROLLBACK may run.
     private(set) var missing: TransactionID?
     /// The ID of the transaction that is open on the master.
     private(set) var onMaster: TransactionID?
 
     mutating func takeNext() -> TransactionID? { next.take() }
 
-    /// A statement is about to store the ID in a transaction of several statements.
+    /// Called before a statement stores the ID in a multi-statement transaction.
     mutating func expect(_ id: TransactionID) { missing = id }
 
-    /// The transaction has its ID, has ended, or will begin on another node.
+    /// Called when the transaction has stored its ID, has ended, or will begin on another node.
     mutating func transactionMoved() { missing = nil }
 
     mutating func masterReplied(id: TransactionID?, isTransactionOpen: Bool) {

@@ -8,7 +8,7 @@ package import TextProtocol
 package enum ClientRequest: Equatable, Sendable {
     case statement([UInt8], StatementForm)
     case command(Command)
-    /// Sets the options of the session's connections. A driver must see no difference between the node and a database server.
+    /// Sets the options of the session's database connections. `isDriver` is true for a client of MariaDB's protocol.
     case begin(LoginOptions, isDriver: Bool)
     /// The client changes its user, in the way that its protocol defines.
     case logInAgain
@@ -35,7 +35,7 @@ package enum ClientRequest: Equatable, Sendable {
         }
     }
 
-    /// The size of the client's data in it.
+    /// The size of the request's SQL and parameter values.
     var byteCount: Int {
         guard case .statement(let sql, let form) = self else { return 0 }
         guard case .execution(let values) = form else { return sql.count }
@@ -43,7 +43,7 @@ package enum ClientRequest: Equatable, Sendable {
     }
 }
 
-/// The forwarding protocol's requests. A slave sends each as the body of `.sql`. Those that are not SQL text begin with a NUL byte.
+/// The encoding of requests in the forwarding protocol. Each is the body of a `.sql` command, and begins with NUL unless it is SQL text.
 extension ClientRequest {
     private static let mark: UInt8 = 0
 

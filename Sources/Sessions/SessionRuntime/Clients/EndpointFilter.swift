@@ -2,7 +2,7 @@ import MariaDBConnector
 import MySQLProtocol
 import StatementGate
 
-/// Replaces the database's endpoints by the node's in a result that lists server variables.
+/// Rewrites a result that lists server variables, so that it shows the node's endpoints, such as its socket, instead of the database's.
 struct EndpointFilter {
     private static let valueColumns: Set<String> = ["value", "variable_value", "global_value"]
     /// MYSQL_TYPE_VARCHAR and the BLOB and string types: a binary row encodes their values as a text row does.
@@ -18,7 +18,7 @@ struct EndpointFilter {
         databaseSocket = if case .socket(let path)? = database { Array(path.utf8) } else { nil }
     }
 
-    /// The row's new payload; nil if it stays as it is.
+    /// Returns the row's new payload, or nil if the row needs no change.
     func filtered(_ payload: UnsafeRawBufferPointer) -> [UInt8]? {
         // A binary row has a header byte and a bitmap of NULLs, whose first two bits are unused. It omits the NULL values.
         let headerBytes = isBinary ? 1 + (columns.count + 9) / 8 : 0

@@ -5,15 +5,14 @@ package import TextProtocol
 package protocol FrontEnd: ClientPeer {
     /// Returns the next complete request, or nil if there is none. A request larger than `bytesMax` becomes an error.
     func nextRequest(bytesMax: Int) -> ClientRequest?
-    /// Returns the request that the end of the input completes, if any.
+    /// Returns the request, if any, that is complete only because the input has ended.
     func lastRequest() -> ClientRequest?
     /// The received bytes that are not yet part of a returned request.
     var unreadBytes: Int { get }
-    /// Drops the incomplete request and skips its remainder. Returns false if there is none.
+    /// Drops the incomplete request and skips its remaining bytes. Returns false if no request is incomplete.
     func dropUnfinished() -> Bool
     /// Answers a command that only this protocol has.
     func perform(_ command: Command)
-    /// Begins the login of a change of user.
     func logInAgain()
     func pauseReading()
     func resumeReading()

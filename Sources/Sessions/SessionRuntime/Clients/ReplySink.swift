@@ -2,11 +2,9 @@ package import ClusterModel
 package import MariaDBConnector
 import MySQLProtocol
 
-/// The result sink at a client's end of the session. A front end encodes what it receives in its own protocol.
+/// Receives a session's replies for its client. Each front end implements this to encode the replies in its own protocol.
 package protocol ReplySink: ResultSink<ReplyError> {
-    /// A command has succeeded.
     func done(_ fields: [ReplyField])
-    /// Whether the client can no longer be reached.
     var isOver: Bool { get }
     /// The total size of all replies so far.
     var writtenBytes: UInt64 { get }

@@ -5,7 +5,7 @@ import NodeConfig
 
 /// Reads a client's requests ahead of their replies, within the limits on their number and on the memory of all clients.
 struct RequestPipeline {
-    /// This much of each client's requests is not counted, so that small requests are served even when the memory is used up.
+    /// This many bytes of each client's requests are exempt from the memory limit, so that small requests are always served.
     static let uncountedBytes = 16 << 10
     private static let bytesMax = 1 << 20
 
@@ -15,9 +15,9 @@ struct RequestPipeline {
     private var runningBytes = 0
     /// This client's share of `SharedClientState.requestBytes`.
     private var countedBytes = 0
-    /// Whether a login is queued. The limits for the requests after it depend on its result.
+    /// Reading pauses behind a queued login, because the size limit of later requests depends on whether the login succeeds.
     private var awaitsLogin = false
-    /// The number of the last request that was read, and of the last one that was begun.
+    /// Requests are numbered from 1, in the order of their arrival.
     private(set) var received: UInt64 = 0, begun: UInt64 = 0
 
     init(_ environment: SessionEnvironment) { self.environment = environment }
@@ -51,7 +51,6 @@ struct RequestPipeline {
         return request
     }
 
-    /// All begun requests have their replies.
     mutating func answered(unreadBytes: @autoclosure () -> Int) {
         runningBytes = 0
         if countedBytes > 0 { recount(unreadBytes: unreadBytes()) }
@@ -65,7 +64,7 @@ struct RequestPipeline {
         countedBytes = held
     }
 
-    /// Whether this client contributes to an excess over the memory limit.
+    /// Whether all clients' requests together exceed the memory limit, and this client's requests count toward it.
     var isOverBudget: Bool { countedBytes > 0 && environment.common.requestBytes > environment.requestMemoryBytes }
 
     mutating func dropAll() {

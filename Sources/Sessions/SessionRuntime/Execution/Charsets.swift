@@ -5,13 +5,13 @@ enum Charsets {
     static let client = "character_set_client"
     static let results = "character_set_results"
 
-    /// A session with a character set that the gate cannot read is set back to UTF-8, so that is how its SQL is read.
+    /// Returns the character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a session to UTF-8.
     static func reading(_ name: String?) -> ClientCharset {
         let charset = name.map { ClientCharset(name: $0) ?? .unreadable } ?? .utf8
         return charset == .unreadable ? .utf8 : charset
     }
 
-    /// Returns the connection's client character set if the gate cannot read it.
+    /// Returns the name of the connection's client character set if the gate cannot parse SQL in it.
     static func unreadableCharset(of connection: MariaDBConnection) -> String? {
         connection.variables[client].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
     }

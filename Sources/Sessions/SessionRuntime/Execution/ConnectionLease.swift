@@ -8,12 +8,12 @@ import NodeConfig
 final class ConnectionLease {
     /// The process list shows these states for a commit that waits for a quorum, or waits behind one that does.
     private static let waitingStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
-    /// The number of checks within `replication.ackTimeoutMs`.
+    /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
     private static let checks = 4
 
     let connection: MariaDBConnection
     private(set) var isActive = true
-    /// Whether the request in flight may commit, so that breaking it off is not harmless.
+    /// Whether the request in flight may commit, in which case it must not simply be killed.
     var mayCommit = false
     /// The reply that is being received.
     var stream: ReplyStream?
@@ -40,7 +40,7 @@ final class ConnectionLease {
 
     // MARK: Commits
 
-    /// Commits the open transaction. `done` is called even after the lease has ended, because the commit must still be accounted for.
+    /// Commits the open transaction. `done` is called even after the lease has ended, because the node must still record the commit.
     func commit(done: @escaping (Result<GTID?, DatabaseError>) -> Void) {
         connection.execute(Array("COMMIT AND NO CHAIN NO RELEASE".utf8), CommitSink(done))
     }
@@ -74,7 +74,7 @@ final class ConnectionLease {
                     Self.waitingStates.contains(found["state"] ?? ""), position > held
                 else { return watchCommit(timedOut: timedOut) }
                 let now = seen.flatMap { held < $0.position ? ($0.position, $0.checks + 1) : nil } ?? (position, 1)
-                // The commit's own position is unknown until it completes. The end of the binlog is not before it.
+                // The commit's own position is unknown until it completes, so the end of the binlog is reported as an upper bound.
                 if now.1 >= Self.checks { timedOut(position) } else { watchCommit(seen: now, timedOut: timedOut) }
             }
         }

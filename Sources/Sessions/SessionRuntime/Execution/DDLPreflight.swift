@@ -46,7 +46,7 @@ struct DDLPreflight {
         }
     }
 
-    /// Calls `done` with nil if the answer depends on the table's rows.
+    /// Calls `done` with whether the precondition holds, or with nil if that depends on the table's rows.
     private func evaluate(_ condition: TablePrecondition, done: @escaping (Bool?) -> Void) {
         if condition.question == .hasNoReferences { return checkReferences(condition, done) }
         let needsPermanent = condition.question == .isPermanent
@@ -61,7 +61,7 @@ struct DDLPreflight {
     private func checkDefinition(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
         lease.query(condition.shapeQuery(connection.charset)) { result in
             guard case .success(let shape) = result else { return done(false) }
-            // If the table does not exist, the statement itself fails.
+            // A missing table passes the check, because the statement itself will then fail.
             done(shape.rows.isEmpty || shape["engine"] == nil ? true : condition.isRight(shape))
         }
     }

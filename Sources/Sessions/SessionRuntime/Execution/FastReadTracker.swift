@@ -1,15 +1,14 @@
-/// Tracks which statement shapes have proven fast enough to share a connection with other sessions' reads.
+/// Tracks which statement shapes (hashes of SQL without its values) are fast enough to share a connection with other sessions' reads.
 ///
 /// The hash table has a fixed size. On a collision the new shape replaces the old one, which must then qualify again.
 struct FastReadTracker {
-    /// The number of runs before a shape can qualify as fast.
     private static let runsNeeded: UInt8 = 8
-    /// The number of runs for a shape that had qualified and was then disqualified.
+    /// The number of runs that a shape needs after it had qualified and was then disqualified.
     private static let runsNeededAgain: UInt8 = 200
     private static let places = 1 << 12
     /// The highest average duration of a fast shape.
     private static let fastNanoseconds: UInt64 = 2_000_000
-    /// With this many concurrent statements, a run may take twice as long.
+    /// Durations are discounted under load: with this many concurrent statements, a run may take twice as long and still count as fast.
     private static let neighboursToDouble: UInt64 = 8
     /// The largest reply of a fast run.
     private static let replyBytesMax: UInt64 = 16 << 10
@@ -32,7 +31,7 @@ struct FastReadTracker {
         return entries[place].shape == shape && entries[place].isFast
     }
 
-    /// Records a run on a dedicated connection, or on a shared one with no statement ahead of it.
+    /// Records a run's duration. Pass only runs that did not queue behind another statement on their connection.
     mutating func ran(_ shape: UInt64, nanoseconds: UInt64, neighbours: Int, replyBytes: UInt64) {
         guard replyBytes <= Self.replyBytesMax else { return unfit(shape) }
         let place = place(shape)

@@ -8,9 +8,9 @@ import StatementGate
 
 /// Runs a session's statements on this node's own database: chooses a connection and brings it into the session's state.
 final class LocalExecutor: StatementExecutor {
-    /// These facts may reveal what another session's previous statement left in a connection.
+    /// A statement with one of these facts may see state that another session's previous statement left in the connection.
     private static let seesLastStatement: SessionFacts = [.readsDiagnostics, .readsUserVariable, .callsRoutine, .callsFunction, .executesPrepared]
-    /// These facts may reveal what any earlier statement left, because defaults, triggers and functions advance sequences too.
+    /// A statement with one of these facts may see sequence values that any earlier statement left, even through a default or a trigger.
     private static let seesSequences: SessionFacts = [.readsLastValue, .advancesSequence]
     /// ER_BAD_DB_ERROR
     private static let unknownDatabase: UInt32 = 1049
@@ -18,9 +18,9 @@ final class LocalExecutor: StatementExecutor {
     let connection: SessionConnection
     let sharedReads: SharedReads
     private let scope: SessionScope
-    /// It is created for the session's first statement that needs more privileges than the shared client account has.
+    /// Created when a statement first needs more privileges than the shared client account has.
     private var privileged: PrivilegedConnections?
-    /// A text session's last statement, if it was a plain read. It can run again if the client asks for its diagnostics too late.
+    /// The last statement of a text protocol session, if it was a plain read. It is run again if the client asks for diagnostics that are gone.
     private var lastRead: Statement?
 
     init(_ scope: SessionScope) {
@@ -56,7 +56,7 @@ final class LocalExecutor: StatementExecutor {
 
     func run(_ statement: LocalStatement) {
         if !statement.kind.facts.contains(.readsDiagnostics) { connection.releaseRetained() }
-        // An external database has only one account of the node's. Pending settings are replayed first, on the session's own connection.
+        // The node has no privileged accounts in an external database. Pending settings must first be replayed on the session's own connection.
         if scope.identity.account == nil, scope.local.settingsToReplay == nil, environment.settings.database.mode == .private {
             if privileged == nil, statement.kind.office != nil { privileged = PrivilegedConnections(scope, connection, self) }
             if privileged?.handle(statement) == true { return }
@@ -86,7 +86,7 @@ final class LocalExecutor: StatementExecutor {
         }
     }
 
-    /// A driver names a database as it connects. If the same account has just been in that database, the server need not be asked.
+    /// Answers a driver's first USE without the server, if the same account recently used that database. Returns whether it answered.
     private func answersInitialUse(_ statement: LocalStatement) -> Bool {
         guard scope.state.isDriver, !scope.local.hasRunStatement, statement.statement.onlyChangesDatabase, scope.local.settingsToReplay == nil,
             let name = statement.kind.database, environment.pool.wasRecentlyUsed(in: name, connection.login)
@@ -103,7 +103,7 @@ final class LocalExecutor: StatementExecutor {
         runOnSessionConnection(
             LocalStatement(read, replies: DiscardedReplies()) { [self] outcome in
                 lastRead = nil
-                // An error of the database is a diagnostic too.
+                // An error from the database (no code) is itself a diagnostic, so only the node's own errors count as failure.
                 if case .failed(.some) = outcome { statement.refuse(.diagnosticsGone) } else { run(statement) }
             })
     }
@@ -135,7 +135,7 @@ final class LocalExecutor: StatementExecutor {
         return facts.contains(.readsLastGTID) && leased.lastGTID != scope.local.lastGTID
     }
 
-    /// The USE is not pipelined, because the statement must not run in another database if it fails.
+    /// Sends USE and waits for its reply, because the statement must not run in the wrong database if the USE fails.
     private func enterDatabase(_ lease: ConnectionLease, _ statement: LocalStatement) {
         guard let database = scope.local.database, lease.connection.database != database, !statement.statement.onlyChangesDatabase else {
             return runner.run(statement, lease)
@@ -143,11 +143,11 @@ final class LocalExecutor: StatementExecutor {
         lease.query(SQLText.use(database)) { [self] in if succeeded($0, statement) { runner.run(statement, lease) } }
     }
 
-    /// Refuses the statement if the preparatory query failed.
+    /// Returns whether a query that sets up the connection succeeded. If it failed, refuses the statement.
     private func succeeded(_ result: Result<SmallResult, DatabaseError>, _ statement: LocalStatement) -> Bool {
         guard case .failure(let error) = result else { return true }
         connection.releaseUnused()
-        // As in MariaDB, a session whose database was dropped has none.
+        // As in MariaDB, a session whose current database was dropped has no current database.
         if error.number == Self.unknownDatabase { scope.local.database = nil }
         statement.refuse(error.replyBeforeStatement)
         return false
@@ -163,7 +163,7 @@ final class LocalExecutor: StatementExecutor {
                 return statement.refuse(error.lostConnection ? reply : reply.adding("a setting of this session's; this was not run"))
             }
             if let next = remaining.first { return lease.query(next) { proceed(after: next, $0, remaining: remaining.dropFirst()) } }
-            // A setting that refers to a server value may have another result now.
+            // A replayed setting that refers to a server variable may now give a different lexical mode.
             guard connection.resume(on: lease.connection) else {
                 connection.lose(lease.connection)
                 return statement.refuse(.localStateLost)

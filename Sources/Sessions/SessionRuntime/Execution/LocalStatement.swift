@@ -3,15 +3,15 @@ import MariaDBConnector
 import SessionMachine
 import StatementGate
 
-/// One statement on this node's own database, until its reply is written.
+/// A statement that runs on this node's own database, with the destination of its reply and its completion handler.
 struct LocalStatement {
     var statement: Statement
     let replies: any ReplySink
     let done: (ExecutionOutcome) -> Void
     var idPlan: TransactionIDPlan? { didSet { if idPlan != nil { mayRetry = false } } }
-    /// Whether it may run again on another connection if its own turns out to be closed.
+    /// Whether the statement may run again on another connection if its connection turns out to be closed.
     var mayRetry: Bool
-    /// Whether the session may route it again if the database refuses it because of a role change.
+    /// Whether the session may route the statement again if the database refuses it because of a role change.
     var mayBeRerouted = false
     var unknownTableError: ReplyError?
 

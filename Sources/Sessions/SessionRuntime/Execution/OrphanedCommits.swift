@@ -6,8 +6,7 @@ import NodeCore
 final class OrphanedCommits {
     private let pool: ConnectionPool
     private var all: [ObjectIdentifier: MariaDBConnection] = [:]
-    /// The connections that moved to an overflow slot, which frees their pool slot. Overflow slots are limited, so the rest stay in the
-    /// pool.
+    /// The connections that moved from a pool slot to an overflow slot. Overflow slots are limited, so the others keep their pool slot.
     private var besides: Set<ObjectIdentifier> = []
 
     init(_ pool: ConnectionPool) { self.pool = pool }

@@ -7,8 +7,8 @@ import StatementGate
 
 /// Runs the administration statements of a session that has no account of its own.
 ///
-/// The shared client account has no privileges over the server or its accounts. A bare statement about those runs as one of the node's
-/// accounts on a cleared connection, while the session's own connection is set aside.
+/// The shared client account has no privileges over the server or its accounts. A statement that only administers them runs under one of the
+/// node's accounts on a cleared connection, while the session's own connection is set aside.
 final class PrivilegedConnections {
     private struct Parked {
         let connection: MariaDBConnection
@@ -90,7 +90,7 @@ final class PrivilegedConnections {
         ReplyError(number: number, state: "HY000", message: Array(message.utf8))
     }
 
-    /// The session's last table lock may have gone with its table. Under LOCK TABLES the probe fails, because its table is not locked.
+    /// Probes whether LOCK TABLES is still in effect, since dropping the last locked table ends it. The probe fails under LOCK TABLES.
     private func runUnlessLocked(_ statement: LocalStatement, _ lease: ConnectionLease) {
         lease.query("SELECT 1 FROM ddbnode.outcomes LIMIT 0") { [self] result in
             connections.endLease()
@@ -167,7 +167,7 @@ final class PrivilegedConnections {
         }
     }
 
-    /// Returns a copy of the statement whose end brings the session's own connection back.
+    /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it ends.
     private func parkOwnConnection(for statement: LocalStatement, switchingTo other: Parked? = nil) -> LocalStatement {
         own = exchange(for: other)
         return statement.followed { [self] in
@@ -186,7 +186,7 @@ final class PrivilegedConnections {
         return connections.exchangePinned(other?.connection).map { Parked(connection: $0, state: state) }
     }
 
-    /// The server must read the statement as the gate did, and its user variables must have the session's values.
+    /// Copies the session's lexical settings and user variables to the leased connection, so that the server parses the SQL as the gate did.
     private func copySettings(to lease: ConnectionLease, for statement: LocalStatement, done: @escaping (DatabaseError?) -> Void) {
         guard let own else { return done(nil) }
         // In an account statement, `@host` is not a variable.

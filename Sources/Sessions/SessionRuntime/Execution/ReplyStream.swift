@@ -8,36 +8,34 @@ import StatementGate
 
 /// Streams a statement's results to its client without buffering them, so that a client that does not read stalls only itself.
 ///
-/// It holds back the final end, because the statement's commit may still have to reach a quorum.
+/// The end of the last result is held back, because the statement's commit may still have to reach a quorum.
 final class ReplyStream: ResultSink {
     typealias End = Result<ResultEnd, DatabaseError>
 
     private static let queryClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead)]
 
     let acceptsPieces = true
-    /// Whether the statement only reads, whatever it locks or calls.
+    /// Whether the statement is a read, including one that takes locks or calls functions.
     let isQuery: Bool
     let beganNs = EventLoop.now()
-    /// Whether the client has part of the reply.
     private(set) var hasWritten = false
     /// The last insert ID that a result reported, or 0.
     private(set) var insertID: UInt64 = 0
-    /// The last commit that a result reported.
+    /// The GTID of the last commit that a result reported.
     var gtid: GTID?
     private(set) var changedSession = false
 
     private let replies: any ReplySink
     private let applied: AppliedPosition
-    /// The connection of a write, whose open transaction has no position yet.
+    /// The statement's connection if it is a write. Used to omit the position from the reply while the transaction is open.
     private unowned let writer: MariaDBConnection?
-    /// The text protocol merges a procedure's final status into the end of its last result set.
+    /// Whether a procedure's final status is merged into the end of its last result set, as the text protocol requires.
     private let mergesCallStatus: Bool
     private let bytesBefore: UInt64
     private let finished: (ReplyStream, End) -> Void
     private var isInRows = false
-    /// The end of a result set, held until it is known what follows.
+    /// The end of a result set, held back until it is known whether another result follows.
     private var heldEnd: ResultEnd?
-    /// Whether the rest of the results is discarded.
     private var isDetached = false
 
     init(
@@ -82,14 +80,12 @@ final class ReplyStream: ResultSink {
 
     func failed(_ error: DatabaseError) { finished(self, .failure(error)) }
 
-    /// Sends the final end of the reply.
     func close(_ end: ResultEnd) {
         var end = end
         end.warnings = max(end.warnings, heldEnd?.warnings ?? 0)
         send(end, more: false)
     }
 
-    /// Ends the reply with an error.
     func fail(_ error: ReplyError) {
         isDetached = true
         replies.failed(error)
@@ -97,7 +93,7 @@ final class ReplyStream: ResultSink {
 
     func abandon() { isDetached = true }
 
-    /// A committed write reports its own position, and a read the applied one. A write in an open transaction reports none.
+    /// Adds a position to the result: a committed write's own, the applied position for a read, and none for an uncommitted write.
     private func send(_ end: ResultEnd, more: Bool) {
         (isInRows, heldEnd) = (false, nil)
         guard !isDetached else { return }

@@ -10,9 +10,8 @@ import StatementGate
 final class SessionConnection {
     private(set) var pinned: MariaDBConnection?
     private(set) var lease: ConnectionLease?
-    /// The ID of the pooled connection that ran the last statement.
     private(set) var recentID: UInt?
-    /// Whether the session has asked about a previous statement. Its reads then stay off shared lanes.
+    /// Whether the session has ever read a previous statement's warnings or counts. If so, its reads no longer use shared connections.
     var readsDiagnostics = false
     /// The connection that has the last statement's warnings or counts. It is kept until another session needs it.
     private(set) var retained: MariaDBConnection? {
@@ -20,7 +19,7 @@ final class SessionConnection {
     }
     private let scope: SessionScope
     private var ticket: PoolTicket?
-    /// The effects of the settings that await their replay.
+    /// The lexical mode and overrides of a suspended session, kept until its settings are replayed.
     private var suspended: (mode: LexicalMode, shape: SessionOverrides)?
     private var modeCache = LexicalModeCache()
 
@@ -36,7 +35,6 @@ final class SessionConnection {
         scope.state.options.isAllDefaults ? scope.identity.account : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.options)
     }
 
-    /// How the database reads the session's SQL.
     var mode: LexicalMode { pinned.map { modeCache.mode(of: $0, default: defaultMode) } ?? suspended?.mode ?? defaultMode }
 
     private var defaultMode: LexicalMode {
@@ -76,7 +74,7 @@ final class SessionConnection {
         if !isAnswered { self.ticket = ticket }
     }
 
-    /// Ends the lease without a statement. The connection keeps its place.
+    /// Ends the lease without pinning, releasing or closing its connection.
     @discardableResult func endLease() -> MariaDBConnection? {
         let ended = lease.take()
         ended?.end()
@@ -110,7 +108,6 @@ final class SessionConnection {
     /// Closes a leased connection that could not be set up, and holds no state of the session.
     func discardUnused() { if let connection = endLease() { environment.pool.discard(connection) } }
 
-    /// Closes the connection. The session loses the state that it had there.
     func lose(_ connection: MariaDBConnection) {
         endLease()
         pinned = nil
@@ -118,7 +115,7 @@ final class SessionConnection {
         environment.pool.discard(connection)
     }
 
-    /// Leaves the leased connection to finish its commit alone. The session loses the state that it had there.
+    /// Ends the lease and leaves its connection to finish the commit in the background. The session loses its state on that connection.
     func orphan() {
         lease?.stream?.abandon()
         guard let connection = endLease() else { return }
@@ -152,7 +149,7 @@ final class SessionConnection {
         return pinned
     }
 
-    /// Closes the pinned connection. The session's state has been accounted for already.
+    /// The caller must have recorded the loss or suspension of the session's state already.
     func closePinned() { if let connection = pinned.take() { environment.pool.discard(connection) } }
 
     /// Gives up the pinned connection, and remembers the effects of its settings until they are replayed.
@@ -161,7 +158,7 @@ final class SessionConnection {
         closePinned()
     }
 
-    /// Pins the connection on which the settings were replayed. Returns false if they now give another lexical mode.
+    /// Pins the connection on which the settings were replayed. Returns false if the lexical mode differs from before the suspension.
     func resume(on connection: MariaDBConnection) -> Bool {
         scope.local.settingsReplayed()
         pinned = connection
@@ -176,7 +173,7 @@ final class SessionConnection {
 
     func releaseRetained() { if let connection = retained.take() { environment.pool.release(connection) } }
 
-    /// Leases the retained connection, if the statement may still use it.
+    /// Leases the connection that holds the last statement's diagnostics, if the statement may still use it.
     func leaseRetained(for statement: Statement) -> ConnectionLease? {
         guard let connection = retained else { return nil }
         // Reading diagnostics needs no privilege, so outdated privileges do not matter.
@@ -190,15 +187,14 @@ final class SessionConnection {
 
     // MARK: Enforced settings
 
-    /// READ WRITE applies to the session's transactions on the master. Those on a slave stay read-only.
+    /// A session's READ WRITE setting applies only to its transactions on the master. Its transactions on a slave stay read-only.
     func makeReadOnlyOnSlave(_ connection: MariaDBConnection) {
         guard environment.role == .slave else { return }
         connection.query("SET SESSION TRANSACTION READ ONLY") { _ in }
-        // The next transaction has a setting of its own.
+        // SET TRANSACTION can override the session's setting for the next transaction, so that is reset too.
         if !connection.inTransaction { connection.query("SET TRANSACTION READ ONLY") { _ in } }
     }
 
-    /// Reverts the settings that a session may not have.
     private func enforceSettings(_ connection: MariaDBConnection) {
         guard !connection.variables.isEmpty else { return }
         if Charsets.unreadableCharset(of: connection) != nil {
@@ -215,7 +211,7 @@ final class SessionConnection {
 
     // MARK: Ending
 
-    /// Returns false if no statement is running or waiting for a connection.
+    /// Kills the running statement, or ends its wait for a pool connection. Returns false if there is neither.
     func interrupt() -> Bool {
         if let lease {
             environment.lookups.query("KILL SOFT QUERY \(lease.connection.connectionID)") { _ in }
@@ -236,7 +232,7 @@ final class SessionConnection {
         (recentID, suspended, readsDiagnostics) = (nil, nil, false)
     }
 
-    /// The client has disconnected. As on a direct connection, a read is killed and a write runs to its end.
+    /// Called when the client has disconnected. As on a direct connection, a read is killed and a write runs to its end.
     func close() {
         if let ticket = ticket.take() { environment.pool.cancel(ticket) }
         guard let lease else { return closePinned() }

@@ -8,14 +8,13 @@ import StatementGate
 /// Runs a session's short reads on a lane, which is a connection that pipelines the reads of many sessions. See `StatementLanes`.
 final class SharedReads {
     private static let batchMax = 16
-    /// A read that took longer than this is to blame if its lane stalled. On a busy machine any read may see a stall.
+    /// If a lane stalls, its running read is disqualified only if it took longer than this. On a busy machine, even a fast read can stall.
     private static let slowNanoseconds: UInt64 = 200_000_000
 
     /// The session's last statement, if it ran on a lane. Its diagnostics are gone.
     var last: Statement?
     /// Takes the client's next request off its queue, if that is a suitable read.
     var takeNextRead: (_ isSuitable: (Classification) -> Bool) -> LocalStatement? = { _ in nil }
-    /// Runs a read on a connection of the session's own.
     var runAlone: (LocalStatement) -> Void = { _ in }
     private let scope: SessionScope
     private var job: LaneJob?
@@ -27,7 +26,7 @@ final class SharedReads {
     private var environment: SessionEnvironment { scope.environment }
     var isRunning: Bool { job != nil }
 
-    /// Runs the read on a lane, together with those that the client sent behind it. Returns false if it is not suitable.
+    /// Runs the read on a lane, in one batch with the suitable reads queued behind it. Returns false if the read cannot use a lane.
     func share(_ first: LocalStatement, login: @autoclosure () -> DatabaseAccount?) -> Bool {
         guard first.mayRetry, scope.local.settingsToReplay == nil, !environment.common.views.mayExist, isFast(first.kind),
             scope.state.isDriver ? isPlainSelect(first.statement) : first.statement.form.isText
@@ -57,7 +56,7 @@ final class SharedReads {
         let wasFast = environment.kinds.isFast(shape)
         environment.kinds.ran(
             shape, nanoseconds: EventLoop.now() - stream.beganNs, neighbours: environment.pool.inUse, replyBytes: stream.writtenBytes)
-        // The read may use a view that was created just now.
+        // The shape has just qualified. Check the views again, because the read may use a new view that reads session state.
         if !wasFast, environment.kinds.isFast(shape) { environment.common.views.ask() }
     }
 
@@ -70,7 +69,7 @@ final class SharedReads {
 
     private func isFast(_ kind: Classification) -> Bool { kind.isPlainRead && environment.kinds.isFast(kind.shape) }
 
-    /// A driver shares only SELECT, because SHOW may reveal what the connection has done.
+    /// A driver's read may use a lane only if it is a SELECT, because SHOW may reveal other sessions' activity on the connection.
     private func isPlainSelect(_ statement: Statement) -> Bool {
         switch statement.form {
         case .text: break

@@ -31,7 +31,7 @@ struct StatementRunner {
             case .allowed: execute(named, lease)
             case .allowedUnderLock:
                 execute(named, lease)
-                // This is pipelined behind the statement, and runs whatever its result is.
+                // UNLOCK TABLES is pipelined behind the statement, and runs even if the statement fails.
                 lease.connection.query("UNLOCK TABLES") { _ in }
             case .refused(let error): refuse(named, error)
             }
@@ -66,7 +66,7 @@ struct StatementRunner {
                 guard let kind = try SessionGate(scope: scope, connection: connections).classifyResolved(sql) else {
                     return execute(statement, lease)
                 }
-                // The text runs under a sql_mode that only the server knows, so resolving it again would never end.
+                // Dynamic SQL that is still unresolved runs under a sql_mode that only the server knows. Resolving it again would loop forever.
                 guard kind.dynamicText == nil else {
                     throw ReplyError(
                         .unknownStatement, "the node can't tell what this statement does: \(ClassificationError.Reason.sqlModeInSameText.explanation)"
@@ -87,7 +87,7 @@ struct StatementRunner {
         let ids = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
         if ids.hasWork(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
         if facts.contains(.readsLastGTID), connection.lastGTID != scope.local.lastGTID {
-            // This pins the session, so that the variable is right after its next write.
+            // Recording the effects pins the session to this connection, so that `@@last_gtid` is correct after the session's next write.
             recordEffects(of: statement, on: connection)
             let own = scope.local.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
             let message = "@@last_gtid is another session's on this database connection: \(own); it is correct after the next write"
@@ -107,13 +107,13 @@ struct StatementRunner {
         connection.execute(statement.statement.sql, as: statement.statement.form, stream)
     }
 
-    /// Functions, triggers and views may read LAST_INSERT_ID() whatever the statement's text says.
+    /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
     private func restoreInsertID(on connection: MariaDBConnection) {
         let (id, session) = (scope.local.lastInsertID, scope.identity.number)
         let isRight = connection.insertID == id && (connection.insertIDOwner == session || connection.isInsertIDCertain)
         connection.insertIDOwner = session
         guard !isRight else { return }
-        // This is pipelined, because it can fail only together with the connection.
+        // The statement need not wait for this SET, which fails only if the connection does.
         connection.query("SET last_insert_id=\(id)") { _ in }
         (connection.insertID, connection.isInsertIDCertain) = (id, true)
     }
@@ -161,7 +161,7 @@ struct StatementRunner {
     private func succeeded(_ statement: LocalStatement, _ result: ResultEnd, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let (connection, facts) = (lease.connection, statement.kind.facts)
         stream.close(result)
-        // Writing the reply may have found the client gone.
+        // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
         if result.warnings > 0 { connection.hasDiagnostics = true }
         executor.sharedReads.learn(from: statement, stream, result)
@@ -171,7 +171,7 @@ struct StatementRunner {
         recordEffects(of: statement, on: connection)
         if scope.local.succeeded(statement.kind, changedSession: stream.changedSession) { connection.isTainted = true }
         if facts.contains(.opensForWriting) { connections.makeReadOnlyOnSlave(connection) }
-        // ROW_COUNT() after a write is rare, and no reason to make other sessions wait.
+        // ROW_COUNT() after a write is rare, so the connection is retained for it only while less than half of the pool is in use.
         let mayBeAsked =
             result.warnings > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
             || statement.kind.isWrite && environment.pool.inUse < environment.pool.limits.connectionsMax / 2
@@ -192,7 +192,7 @@ struct StatementRunner {
         if statement.kind.isWrite { lease.connection.isTainted = true }
         scope.local.failed(statement.kind, errorNumber: error.number, pinsBefore: pins)
         connections.settle(retainingDiagnostics: true)
-        // A USE may have started from another session's database, and the connection is still there.
+        // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
         if connections.pinned == nil, statement.statement.onlyChangesDatabase { scope.local.database = database }
         statement.done(.failed(nil))
     }
@@ -206,12 +206,12 @@ struct StatementRunner {
             return executor.run(again)
         }
         let isRolledBack = pins == .transaction && !statement.kind.mayEndInCommit
-        // A KILL has ended its own connection on purpose.
+        // A KILL that ended its own connection did so on purpose, so it gets the server's error.
         stream.fail(statement.kind.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
         statement.done(.failed(.node(.connectionLost)))
     }
 
-    /// Whether the server refused a write because it is a slave's, or was one when the connection was set up.
+    /// Whether the server refused a write because this node is a slave, or was one when the connection was set up.
     private func isRefusalOfRole(_ error: DatabaseError) -> Bool {
         switch error.number {
         // ER_OPTION_PREVENTS_STATEMENT, which other options raise too, and ER_READ_ONLY_MODE.
@@ -254,8 +254,8 @@ struct StatementRunner {
 }
 
 extension SessionEnvironment {
-    /// Whether a read may run again after its connection broke. It may if it was never sent, or if the whole database was stopped.
-    /// Otherwise it may have been killed on purpose.
+    /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
+    /// In any other case the read may have been killed on purpose.
     func mayRepeat(_ kind: Classification, after error: DatabaseError) -> Bool {
         error.number == DatabaseError.closed.number || kind.isPlainRead && (node.notReady != nil || !node.isDatabaseUp)
     }

@@ -13,7 +13,7 @@ struct TransactionIDRecorder {
     }
 
     private static let rollback = "ROLLBACK AND NO CHAIN NO RELEASE"
-    /// After an error, only the next reply shows whether the server has rolled the transaction back.
+    /// A no-op query. After an error, only the next reply shows whether the server has rolled the transaction back.
     private static let statusProbe = "DO 0"
 
     let scope: SessionScope
@@ -33,7 +33,7 @@ struct TransactionIDRecorder {
         if case .inDoubt(let id) = scope.local.idStatus, !statement.kind.facts.contains(.readsDiagnostics) { id } else { nil }
     }
 
-    /// Does the next piece of work, then calls `proceed` with the statement's remaining plan. Refuses the statement if that fails.
+    /// Does the next step that must precede the statement, then calls `proceed` with the updated plan. Refuses the statement if the step fails.
     func prepare(_ statement: LocalStatement, proceed: @escaping (LocalStatement) -> Void) {
         lease.mayCommit = false
         if let id = doubtedID(before: statement) { return confirm(id, statement, proceed) }
@@ -50,7 +50,7 @@ struct TransactionIDRecorder {
         }
     }
 
-    /// The rest of a transaction must not run if an error has rolled it back, together with its ID.
+    /// Refuses the rest of the transaction if an earlier error has rolled it back, together with its ID.
     private func confirm(_ id: TransactionID, _ statement: LocalStatement, _ proceed: @escaping (LocalStatement) -> Void) {
         lease.query(Self.statusProbe) { result in
             scope.local.idDoubtResolved()
@@ -87,7 +87,7 @@ struct TransactionIDRecorder {
         }
     }
 
-    /// Gives the open transaction the ID that its slave chose for the COMMIT.
+    /// Stores the ID that the forwarding slave chose for the open transaction before sending its COMMIT.
     func storeBeforeCommit(_ id: TransactionID, done: @escaping (ReplyError?) -> Void) {
         store(id) { failure in
             guard case .database(let error)? = failure else {
@@ -157,7 +157,7 @@ struct TransactionIDRecorder {
 
     // MARK: Failures
 
-    /// Refuses a statement that is a transaction of its own. If its ID is committed already, the client gets that earlier result.
+    /// Refuses a statement that is a transaction of its own. If the ID is committed already, replies with that earlier commit instead.
     private func refuseSingle(_ statement: LocalStatement, _ failure: Failure, _ id: TransactionID) {
         if case .database(let error) = failure, error.lostConnection { return connectionLost(statement, error) }
         lease.query(Self.rollback) { _ in
@@ -172,7 +172,7 @@ struct TransactionIDRecorder {
         }
     }
 
-    /// No statement of a longer transaction may run without its ID.
+    /// Refuses the statement and the rest of its transaction, which must not run without its ID.
     private func refuseInTransaction(_ statement: LocalStatement, _ failure: Failure, _ id: TransactionID) {
         if case .database(let error) = failure, error.lostConnection { return connectionLost(statement, error) }
         breakTransaction(statement, Self.reply(failure, id, isInTransaction: true))

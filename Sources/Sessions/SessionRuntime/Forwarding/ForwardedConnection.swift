@@ -13,12 +13,12 @@ protocol ForwardedConnectionOwner: AnyObject {
     func connectionEnded(isMalformed: Bool)
 }
 
-/// On a slave: a session's connection to the master's node.
+/// A slave session's connection to the master node.
 final class ForwardedConnection: ChannelHandler, FileReceiver {
     private static let greetingBytesMax = 4096
 
     private let channel: Channel
-    /// Nil once it is closed.
+    /// Nil once the connection is closed.
     private var owner: (any ForwardedConnectionOwner)?
     private var packets = PacketReader(payloadBytesMax: ForwardedReply.bytesMax)
     private var greeting: [UInt8]? = []

@@ -5,11 +5,11 @@ import StatementGate
 
 /// One part of the master's reply to a forwarded statement. It keeps the database's format, so that any front end can encode it.
 ///
-/// Each part is one packet: a byte for its kind, then its payload. `settled` follows the last part of a reply.
+/// Each part is one packet: a byte for its kind, then its payload. `sessionState` follows the last part of a reply.
 enum ForwardedReply {
     enum Kind: UInt8 { case column = 1, lastColumn, row, rowPiece, ended, failed, done, settled, prepared, wantsFile, progress }
 
-    /// The largest part. It must fit a row that is forwarded unsplit, and its header.
+    /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
     static let bytesMax = 4 << 20
 
     case column(ColumnDefinition, isLast: Bool)

@@ -33,7 +33,6 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         perform(scope.state.master.execute(execution, for: client))
     }
 
-    /// Sends a request that does not depend on the session's state.
     func request(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
         self.done = done
         perform(scope.state.master.request(step, hasAccount: scope.identity.account != nil))
@@ -57,7 +56,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         let reason = "the master is another node now"
         guard address != environment.node.masterAddress else { return }
         guard scope.state.master.isRequestInFlight, let waiting = connection else { return giveUp(reason: reason) }
-        // The former master may still report the statement's result.
+        // The former master may still report the statement's result, so it gets one election timeout to do so.
         environment.loop.after(milliseconds: environment.settings.failover.electionTimeoutMs) { [weak self] in
             if let self, connection === waiting, address != environment.node.masterAddress { giveUp(reason: reason) }
         }
@@ -169,7 +168,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             guard !hasTextRows || RowFields.isWhole(payload, count: columnCount) else { return false }
             replies.row(ResultRow(payload: payload))
         case .rowPiece(let piece):
-            // The write may find the client gone, which resets `largeRow`.
+            // Work on a copy, because writing to the client may detect a disconnect, which resets `largeRow`.
             var row = largeRow
             row.take(piece, into: replies)
             if connection != nil { largeRow = row }
@@ -184,7 +183,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         return true
     }
 
-    /// The session's state on the other side can no longer be known, so the connection is given up.
+    /// Drops the connection, because the session's state on the master is unknown after a protocol violation.
     private func protocolViolated() {
         let reason = "the peer at \(environment.node.masterDescription) does not follow the forwarding protocol of this version"
         environment.log.warning("a session's connection to the master was dropped", ["why": reason])

@@ -17,7 +17,7 @@ enum ForwardingGreeting {
         return ReplyError(.removed, "node \(slave) was removed from the cluster; to join again it needs an empty data directory")
     }
 
-    /// The reply names the master's data directory, by which the slave knows that it has reached its own cluster.
+    /// The reply has a prefix of the master's data directory UUID, by which the slave checks that it has reached its own cluster.
     static func reply(_ node: NodeFacts) -> [ReplyField] { [.text("folder", String(node.uuid.prefix(8)))] }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.

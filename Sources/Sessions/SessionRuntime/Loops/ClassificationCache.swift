@@ -14,7 +14,6 @@ struct ClassificationCache {
 
     private var known: [Key: Classification] = [:]
 
-    /// Returns the same result as `classify`, from the cache if possible.
     mutating func read(_ sql: [UInt8], mode: LexicalMode, prepared: PreparedStatements) -> Result<Classification, ClassificationError> {
         let isKept = sql.count <= Self.textBytesMax && prepared.isEmpty
         if isKept, let found = known[Key(sql: sql, mode: mode)] { return .success(found) }

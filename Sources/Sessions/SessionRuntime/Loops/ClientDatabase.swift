@@ -10,7 +10,7 @@ package struct ClientDatabase: Sendable {
     /// The accounts that run administration statements for which the shared client account lacks the privileges.
     package let administrator, granting: DatabaseAccount?
 
-    /// Returns the account that runs an administration statement if clients have no accounts, or nil if it needs no special one.
+    /// Returns the account that runs an administration statement for a client without its own account, or nil if the shared account suffices.
     /// - Parameter isOperator: whether the client could also open the database's own socket, and may therefore grant every privilege.
     func account(for office: Classification.AdminScope, isOperator: Bool) -> DatabaseAccount? {
         switch office {

@@ -13,9 +13,9 @@ import Telemetry
 
 /// The node's handle on the client loops: distributes connections among them, and publishes the node's state and database target to them.
 ///
-/// Updates are sent in order, as one batch at the end of a turn, so that no session sees the node between two states.
+/// Updates are sent in order, as one batch at the end of the loop's turn, so that no session sees a half-applied change.
 @LoopActor package final class ClientLoops: TurnEndWork {
-    /// The interval of polling the node's facts, some of which change with time alone.
+    /// The node's facts are polled because some of them change with time alone, without an event.
     private static let lookMs = 50
 
     private let context: NodeContext
@@ -53,7 +53,7 @@ import Telemetry
         outcomeMaintenance = OutcomeMaintenance(context, common.outcomes) { facts().writeRefusal != nil }
         told = facts()
         operators = ClientLoop(LoopActor.executor)
-        // This is safe because `operators` runs on the current loop and thread.
+        // This is safe because `operatorLoop` runs on the current loop and thread.
         nonisolated(unsafe) let own = context.loop
         let (common, told, log) = (common, told, context.log)
         let services = NodeServices(delegate: delegate, logins: logins, admin: admin)
@@ -85,7 +85,6 @@ import Telemetry
         clients[next].post(body)
     }
 
-    /// Runs `body` on the loop that serves operators.
     package func serveOperator(_ body: @escaping @Sendable (ClientService) -> Void) { operators.post(body) }
     package func serveHTTP(_ body: @escaping @Sendable (ClientService) -> Void) { http.post(body) }
 
@@ -135,7 +134,6 @@ import Telemetry
     /// Sets the target of each loop's administrator connection. Nil means that the database is down.
     package func look(by administrator: DatabaseTarget?) { tell { $0.environment.lookups.use(administrator) } }
 
-    /// Called when the database server has started.
     package func databaseStarted() { views.begin() }
 
     /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new connections changed.
@@ -164,7 +162,7 @@ import Telemetry
         let settings = context.settings
         // Every connection gets the same setup, so that the server parses SQL as the gate does.
         var setup = [defaults.setup(statementMs: settings.limits.statementMs, waitTimeoutS: DatabaseServer.waitTimeoutS)]
-        // A second line of defense behind the gate, independent of the account's privileges.
+        // The gate already refuses writes on a slave. This blocks any that it misses, whatever the account's privileges are.
         if facts().role == .slave { setup.append("SET SESSION TRANSACTION READ ONLY") }
         let target = context.database.server?.client(
             setup: setup, multiStatements: settings.session.multiStatements || settings.mysql.multiStatements)
@@ -175,7 +173,7 @@ import Telemetry
         tell { $0.use(database) }
     }
 
-    /// Stops running clients' statements until `open` is called.
+    /// Stops running clients' statements until `openDatabase` is called.
     package func close() {
         logins.use(nil)
         tell { $0.environment.closeDatabase() }
@@ -205,14 +203,14 @@ import Telemetry
         gather({ $0.perform(kill) }) { done($0.max() ?? .unknown) }
     }
 
-    /// Returns rows of `SessionRow.columns`. They are built on the HTTP loop, so that neither clients nor the node are delayed.
+    /// Calls `done` with rows of `SessionRow.columnNames`. They are built on the HTTP loop, so that neither clients nor the node are delayed.
     package func sessions(_ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         gather({ $0.sessions.values.map(\.row) }) { [http] found in
             http.post { SessionRow.list(found.flatMap { $0 }, $0.environment) { rows in LoopActor.post { done(rows) } } }
         }
     }
 
-    /// Returns rows of `DigestTable.columns`, also built on the HTTP loop.
+    /// Calls `done` with rows of `DigestTable.columns`, which are built on the HTTP loop.
     package func digests(most: Int, _ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         http.post { [all] _ in
             let rows = all.reduce(into: DigestTable()) { $0.add($1.meter.digests) }.rows(most: most)

@@ -21,7 +21,6 @@ package struct ResourceShortages: Sendable {
 }
 
 extension ResourceShortages.Kind {
-    /// The log message.
     var event: String {
         switch self {
         case .descriptors: "no descriptor left for new clients; raise the open-files limit"
@@ -32,7 +31,6 @@ extension ResourceShortages.Kind {
         }
     }
 
-    /// The message that `health` reports.
     var sentence: String {
         switch self {
         case .descriptors: "Clients are being rejected: the node has no descriptor left for them (raise its open-files limit)."

@@ -9,13 +9,11 @@ import StatementGate
 struct SessionDefaults: Equatable {
     private(set) var sqlMode: String
     let values: ServerVariableDefaults
-    /// False until the database has been up once.
     let isKnown: Bool
-    /// Whether a driver's session begins with autocommit on. Pooled connections and text sessions always do.
+    /// Whether a driver's session begins with autocommit on. Pooled connections and text protocol sessions always begin with it on.
     let autocommit: Bool
-    /// The ID of the server's collation, for the greeting.
+    /// The ID of the server's collation, which the handshake sends to drivers.
     let collation: UInt8
-    /// `max_allowed_packet`
     let packetBytes: Int
 
     init(_ found: SmallResult? = nil) {
@@ -31,8 +29,8 @@ struct SessionDefaults: Equatable {
 
     /// Reads the defaults of the variables that this server has: the global value, or the session value of a session-only variable.
     ///
-    /// The greeting has one byte for the collation. If the server's has a larger ID, the first collation of its character set is used
-    /// instead.
+    /// The handshake has one byte for the collation ID. If the server's collation has a larger ID, the query returns the first collation of
+    /// the same character set instead.
     static let query: String = {
         let names = SessionVariables.watched + SessionVariables.globalsAffectingDDL.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
         return """
@@ -48,8 +46,8 @@ struct SessionDefaults: Equatable {
 
     var lexicalMode: LexicalMode { LexicalMode(sqlMode: sqlMode) }
 
-    /// Returns the new defaults, except for a `sql_mode` that changes how SQL is parsed. Queued statements were classified under the old
-    /// mode, so that stays until the database restarts.
+    /// Returns the new defaults, but keeps the old `sql_mode` if the new one changes how SQL is parsed. Queued statements were classified
+    /// under the old mode, so it stays in effect until the database restarts.
     func renewed(by new: SessionDefaults) -> SessionDefaults {
         var new = new
         if new.lexicalMode != lexicalMode { new.sqlMode = sqlMode }

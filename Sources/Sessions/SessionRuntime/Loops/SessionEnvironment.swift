@@ -11,7 +11,7 @@ package import PeerProtocol
 import SessionMachine
 import StatementGate
 
-/// The requests that sessions make of their node. It runs on another loop, so sessions call it through `SessionEnvironment.ask`.
+/// The requests that sessions make of their node. The delegate runs on the node's loop, so sessions use `SessionEnvironment.callDelegate`.
 @LoopActor package protocol SessionDelegate: AnyObject, Sendable {
     /// Sends the node's facts to all client loops, if they have changed.
     func publishFacts()
@@ -52,10 +52,10 @@ package final class SessionEnvironment {
     var kinds = FastReadTracker()
     var texts = ClassificationCache()
     private(set) var database: ClientDatabase?
-    /// The shared client account of the most recent database.
+    /// The account shared by clients without their own. It keeps its last value while the database has no target.
     private(set) var clientAccount: DatabaseAccount?
     private(set) var defaults = SessionDefaults()
-    // These two are derived from the defaults and the facts, and cached because every statement needs them.
+    // These two are derived from the session defaults and the node's facts, and cached because every statement needs them.
     private(set) var lexicalMode = LexicalMode.standard
     private(set) var conditions = NodeConditions()
     private let view: NodeView
@@ -85,7 +85,7 @@ package final class SessionEnvironment {
     var role: Role { conditions.role }
     var applied: AppliedPosition { common.applied }
     var outcomes: OutcomeRegistry { common.outcomes }
-    /// Whether commits wait for a quorum. A waiting commit must not be broken off, because the database would then complete it.
+    /// A commit that waits for a quorum must not be killed, because the database would then complete it without the quorum.
     var commitsWait: Bool { applied.limit != nil }
 
     package func update(_ facts: NodeFacts) {
@@ -105,7 +105,7 @@ package final class SessionEnvironment {
         view.ask({ [delegate] in request(delegate, $0) }, done: done)
     }
 
-    /// A client's statement committed here. Any read that follows its reply must see it.
+    /// Records that a client's statement committed on this node, so that any read that follows its reply sees it.
     func committed(_ gtid: GTID) {
         if role == .master { applied.committed(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs()) }
     }
@@ -114,7 +114,7 @@ package final class SessionEnvironment {
 
     // MARK: The database
 
-    /// New connections go to this database. Pinned connections stay as they are.
+    /// Opens new connections to this database from now on. Pinned connections stay as they are.
     func use(_ new: ClientDatabase) {
         (database, defaults) = (new, new.defaults)
         clientAccount = new.target?.account ?? clientAccount
@@ -140,20 +140,19 @@ package final class SessionEnvironment {
     /// The ID by which drivers know a session. It is unique in the cluster, and larger than the database's own connection IDs.
     package func connectionID(session number: UInt64) -> UInt32 { SessionKill.connectionID(node: node.id, session: number) }
 
-    /// Clients older than MariaDB 11 read only the first number of a version, and must not find 10 there.
+    /// A 10.x version gets the prefix `5.5.5-`, because clients older than MariaDB 11 read only the first number and must not find 10 there.
     package var serverVersion: String {
         let version = node.databaseVersion.first?.isNumber ?? false ? node.databaseVersion : "10.11.0-MariaDB"
         return version.hasPrefix("10.") ? "5.5.5-\(version)" : version
     }
 
-    /// The collation and the status flags of the greeting.
     package var greeting: (collation: UInt8, status: ServerStatus) { (defaults.collation, defaults.status) }
 
     // MARK: Limits
 
     /// The largest request of a driver. The database applies its own `max_allowed_packet` if that is lower.
     package var packetBytesMax: Int { max(settings.limits.lineBytes, defaults.packetBytes, 64 << 20) }
-    /// The largest request that a slave forwards: a driver's, with its envelope.
+    /// The largest request that a slave forwards: a driver's largest, plus room for the forwarding protocol's header.
     var forwardedBytesMax: Int { packetBytesMax + 4096 }
     /// The memory for the requests of all clients. One request of the largest size always fits.
     var requestMemoryBytes: Int {

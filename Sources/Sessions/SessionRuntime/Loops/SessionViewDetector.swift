@@ -8,8 +8,8 @@ import NodeCore
 /// session left in a connection is cleared first.
 @LoopActor package final class SessionViewDetector {
     private static let changes = "SHOW GLOBAL STATUS LIKE 'Com_create_view'"
-    /// The server stores calls of stored functions as `name`(…). Its built-in views are excluded, because their functions read no session
-    /// state.
+    /// The pattern matches the built-in session functions, and stored function calls, which the server stores as `name`(…). The server's own
+    /// views are excluded, because their functions read no session state.
     private static let any = """
         SELECT EXISTS(SELECT 1 FROM information_schema.views \
         WHERE definer <> 'mariadb.sys@localhost' AND view_definition REGEXP '(last_insert_id|row_count|found_rows|connection_id|lastval)[(]|`[(]') AS found
@@ -28,7 +28,7 @@ import NodeCore
         marks.listen { [weak self] in LoopActor.post { self?.look() } }
     }
 
-    /// Called when the server has started, which resets its counters.
+    /// Discards the last result, because a restart resets the server's counters.
     func begin() {
         (seen, isLooking, found) = (nil, false, false)
         marks.forget()

@@ -3,7 +3,7 @@ import Synchronization
 /// A thread-safe flag: whether a view that reads session state may exist. See `SessionViewDetector`.
 package final class SessionViewFlag: Sendable {
     private struct State {
-        /// The number of requested checks that have not completed. While there are any, such a view may exist.
+        /// The number of requested checks that have not completed. The flag stays set while this is above zero.
         var asked = 1
         var look: (@Sendable () -> Void)?
     }
@@ -28,7 +28,6 @@ package final class SessionViewFlag: Sendable {
 
     func listen(_ look: @escaping @Sendable () -> Void) { state.withLock { $0.look = look } }
 
-    /// The number of pending check requests.
     var asked: Int { state.withLock(\.asked) }
 
     /// Records the result of a check that covers `answered` requests. Returns true if more are pending.

@@ -23,7 +23,7 @@ package final class SharedClientState: Sendable {
     private let shortages = Mutex(ResourceShortages())
 
     private let metDamage = Atomic<Bool>(false)
-    /// Connections that sessions retain only for the diagnostics of their last statement.
+    /// The number of connections that sessions retain only for the diagnostics of their last statement.
     private let retained = Atomic<Int>(0)
     /// - Parameter loops: the number of loops that serve clients.
     package init(

@@ -3,7 +3,7 @@ package import Telemetry
 
 /// The statistics of one loop. Only that loop writes them, and other threads can read them however busy it is.
 package final class LoopMeter: Sendable {
-    /// The node's own loop takes this lock, so it is held only to update or copy the counters.
+    /// The node's own loop takes this lock and must not be delayed, so hold it only to update or copy the counters.
     private let counts = Mutex(LoopCounters())
     private let table = Mutex(DigestTable())
 

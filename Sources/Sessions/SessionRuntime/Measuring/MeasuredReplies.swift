@@ -14,7 +14,7 @@ final class MeasuredReplies: ReplySink {
     var client: any ReplySink
     /// The statement that is answered next.
     var statement: MeasuredStatement?
-    /// The reads that share a lane with it.
+    /// The reads that follow `currentStatement` in the same batch (see `SharedReads`).
     var following: [MeasuredStatement] = []
     private var run = StatementRun()
     /// Set while the current statement lists server variables.
@@ -31,7 +31,7 @@ final class MeasuredReplies: ReplySink {
         endpoints = EndpointFilter(environment.node.endpoints, database: environment.database?.target?.endpoint, isBinary: isBinary)
     }
 
-    /// Records the current statement. It counts once, on the node that its client is connected to.
+    /// Records the current statement's statistics. A forwarded statement is counted only on the node that its client is connected to.
     ///
     /// - Parameter isAnswered: false if the client disconnected first.
     func statementEnded(_ scope: SessionScope, isAnswered: Bool) {

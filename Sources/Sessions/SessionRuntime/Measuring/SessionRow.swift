@@ -7,7 +7,6 @@ package struct SessionRow: Sendable {
     enum State: Comparable { case running, inTransaction, replica, loggingIn, idle }
 
     package static let columns = ["session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement"]
-    /// The most sessions that one node lists.
     static let countMax = 1000
     private static let textBytesMax = 256
 
@@ -18,7 +17,6 @@ package struct SessionRow: Sendable {
     let connectedMs: Int
     let state: State
     let sinceMs: Int
-    /// The ID of the session's connection to the local database.
     let connection: UInt?
     /// Nil if the session is idle or only the database knows what it waits for.
     let waitingFor: String?
@@ -44,8 +42,8 @@ package struct SessionRow: Sendable {
         environment.lookups.query(question) { finish((try? $0.get().rows) ?? []) }
     }
 
-    /// Builds the rows of `columns`, sorted by state and then by the longest time in that state.
-    /// - Parameter answer: the result of `question`, or empty if the database did not answer.
+    /// Builds the rows of `.sessions`, sorted by state and then by the longest time in that state.
+    /// - Parameter answer: the result of `busyConnectionsSQL`, or empty if the database did not answer.
     static func table(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
         let holders = Dictionary(sessions.compactMap { session in session.connection.map { ("\($0)", session.number) } }) { first, _ in first }
         var waits: [UInt?: String] = [:]

@@ -9,12 +9,10 @@ struct OutcomeCache {
     }
 
     private let entriesMax: Int
-    /// A ring buffer. Entry number n is at index n modulo `entriesMax`.
+    /// Entry number n is at index n modulo `entriesMax`.
     private var ring: [Entry] = []
     private var numbers: [TransactionID: Int] = [:]
-    /// The total number of entries ever added.
     private var count = 0
-    /// The number of the first entry that is not yet stored.
     private var stored = 0
 
     init(entriesMax: Int) { self.entriesMax = entriesMax }
@@ -35,7 +33,7 @@ struct OutcomeCache {
         stored = max(stored, count - entriesMax)
     }
 
-    /// Returns up to `most` of the oldest unstored entries, and the value to pass to `store(upTo:)` once they are stored.
+    /// Returns up to `most` of the oldest unstored entries, and the value to pass to `markStored(upTo:)` once they are stored.
     func unstored(atMost most: Int) -> (entries: [Entry], end: Int) {
         let end = min(count, stored + most)
         let entries = (stored..<end).compactMap { number in

@@ -27,7 +27,7 @@ struct OutcomeLookup {
         }
     }
 
-    /// Gives the final answer, which only the master can.
+    /// Finds the definitive outcome. This node must be the master, because only the master knows that a transaction did not commit.
     func findOnMaster(_ id: TransactionID, _ done: @escaping Done) {
         if outcomes.isUndecided(id) { return done(.success(.open)) }
         guard let session = outcomes.lostSession(of: id) else { return findInTable(id, done) }
@@ -43,7 +43,7 @@ struct OutcomeLookup {
         findLocally(id) { result in
             switch (result, environment.node.notReady) {
             case (.failure(let error), let notReady): done(.failure(notReady ?? error))
-            // The transactions that a master's database has at its start count only once a quorum has them.
+            // The master is not ready yet. Transactions that its database had at startup count as committed only once a quorum has them.
             case (.success(let found), let notReady?): done(found == nil ? .failure(notReady) : .success(.open))
             case (.success(let found?), nil): done(.success(found))
             case (.success(nil), nil): confirmNotCommitted(done)

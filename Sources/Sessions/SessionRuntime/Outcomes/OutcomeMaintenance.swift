@@ -23,7 +23,7 @@ import NodeLogging
     private let writesWouldBlock: @LoopActor () -> Bool
     private let connection: ControlConnection
     private var timer: TimerID?
-    /// A generation number that increases at each start and stop, so that results of earlier queries are ignored.
+    /// Increases at each start and stop, so that the results of earlier queries are ignored.
     private var life = 0
     private var isRunning = false
     private var expiryDueMs = 0
@@ -62,7 +62,7 @@ import NodeLogging
     }
 
     package func rest() {
-        // The database's sessions end with it, so none can still be committing.
+        // The database's connections end when the server stops, so none of them can still be committing.
         outcomes.removeLost()
         end()
     }

@@ -47,8 +47,8 @@ package final class OutcomeRegistry: Sendable {
         return isFree
     }
 
-    /// Called after each statement. The server does not report its own rollbacks, so such a transaction counts as open until the next
-    /// statement.
+    /// Ends the connection's transaction if the statement ended it. If the server rolled it back after an error, that shows only with the next
+    /// statement, and the transaction counts as open until then.
     func ran(_ what: Classification, on connection: MariaDBConnection, succeeded: Bool, gtid: GTID?) {
         guard connection.transaction != nil else { return }
         if !connection.inTransaction || succeeded && what.transaction?.commits == true { ended(on: connection, gtid) }

@@ -19,8 +19,8 @@ package enum OutcomeTable {
         return "UPDATE ddbnode.outcomes SET gtid = CASE id \(cases) END WHERE id IN (\(ids)) AND gtid IS NULL"
     }
 
-    /// Finds the latest stored time. Rows with a GTID are preferred, because a node wrote them and their times can be trusted. If there are
-    /// none, a wrong time in another row has no such row to expire.
+    /// Finds the latest stored time. Rows with a GTID are preferred, because a node updated them and their times can be trusted. Other rows
+    /// are used only if no row has a GTID, so a wrong time in one of them cannot expire a trusted row.
     static let latest = """
         SELECT COALESCE((SELECT at_ms FROM ddbnode.outcomes FORCE INDEX (at_ms) WHERE gtid IS NOT NULL ORDER BY at_ms DESC LIMIT 1), \
         (SELECT MAX(at_ms) FROM ddbnode.outcomes)) AS latest
