@@ -4,9 +4,8 @@ import NodeCore
 
 /// The authentication data of all database accounts with one user name, whatever their hosts.
 struct AccountEntries {
-    /// The stored password hashes. With the matching one and a client's challenge response, the node can log in as that client.
+    /// The stored password hashes. From the matching hash and a client's challenge response, the node derives a credential to log in as that client.
     let hashes: [[UInt8]]
-    /// Whether any of the accounts requires TLS.
     let wantsTLS: Bool
 
     /// - Parameter definitions: the JSON values of `mysql.global_priv.Priv`.
@@ -22,7 +21,7 @@ struct AccountCache {
     private static let usersMax = 1000
 
     private var known: [String: AccountEntries] = [:]
-    /// The privilege generation of the cached entries. They are invalid in any other generation.
+    /// The value of the privilege change counter when the entries were cached. They are invalid once the counter changes.
     private var age: UInt64 = 0
 
     func find(_ user: String, age: UInt64) -> AccountEntries? { age == self.age ? known[user] : nil }

@@ -5,9 +5,9 @@ import MySQLProtocol
 import NodeConfig
 package import NodeCore
 
-/// The login caches of one client loop, and its access to the database's accounts.
+/// Authenticates the clients of one event loop against the database's accounts, and caches recent logins.
 package final class Authenticator {
-    /// A client must log in within this time, whatever it sends meanwhile.
+    /// A client must log in within this time. Sending data does not extend it.
     package static let loginMs = 10_000
 
     let node: NodeView
@@ -39,7 +39,7 @@ package final class Authenticator {
         let age = rights.value
         guard node.facts.notReady == nil, let entries = accounts.find(account.user, age: age), let response else { return nil }
         guard let hash = response.passwordHash(by: entries.hashes) else {
-            // Otherwise passwords could be tried faster here than at the database.
+            // Recording the failure sends later logins through the rate limiter. Otherwise the cache would allow unlimited password guesses.
             slots.recordWrongPassword()
             return nil
         }
@@ -75,7 +75,7 @@ package final class Authenticator {
 
     /// Logs in to the database. Without a password hash, the database's challenges are relayed to the client.
     ///
-    /// - Parameter evict: must disconnect the client, which kept other logins waiting.
+    /// - Parameter evict: must disconnect the client. It is called if the client waits too long for its turn, or keeps other logins waiting.
     func prove(
         _ account: DatabaseAccount, _ relay: any LoginRelay, evict: @escaping (_ hasBegun: Bool) -> Void,
         done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
@@ -96,7 +96,7 @@ package final class Authenticator {
         relayedLogins.enter(relay, slotsMax: runningMax, begin: begin, evict: evict)
     }
 
-    /// The database may well be up while the node is not ready, so the node's reason comes first.
+    /// Converts a pool error for the client. If the node is not ready, the error gives that reason, because the database itself may be up.
     func loginError(_ error: PoolError) -> ReplyError {
         guard case .databaseDown = error, let reason = node.facts.notReady else { return error.reply }
         return ReplyError(.databaseDown, "no client can log in now: \(reason.text)")

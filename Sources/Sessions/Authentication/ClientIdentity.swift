@@ -7,7 +7,7 @@ import NodeConfig
 import NodeCore
 import NodeLogging
 
-/// A client's network connection, as far as authentication needs it.
+/// The parts of a client's network connection that authentication needs.
 package protocol ClientPeer: AnyObject {
     var host: PeerHost { get }
     /// The numeric address by which the database matches accounts. Nil for a client on this machine.
@@ -24,13 +24,13 @@ extension Channel: ClientPeer {
 
 /// How a client is authorized.
 package enum AuthMethod: Equatable, Sendable {
-    /// It has the privileges of its database account, or all of them if the node has no accounts.
+    /// The client has the privileges of its database account, or all privileges if authentication is off.
     case account
-    /// It came through the socket in the data directory, which only the node's user and root can open.
+    /// The client connected through the socket in the data directory, which only the node's user and root can open.
     case dataDirectory
-    /// It proved that it knows the cluster's secret.
+    /// The client proved that it knows the cluster's secret.
     case clusterSecret
-    /// Its certificate has a name in `tls.operators`.
+    /// The name in the client's certificate is listed in `tls.operators`.
     case certificate(String)
 }
 
@@ -39,18 +39,17 @@ package final class ClientIdentity {
     package typealias Done = (ReplyError?) -> Void
 
     private static let retryMs = 50
-    /// The delay of the reply to a wrong password.
     private static let penaltyMs = 500
 
     package let number: UInt64
-    /// The address is read once, because a broken connection has none.
+    /// The client's address is stored at the start, because it cannot be read from a broken connection.
     package let host: PeerHost, remoteAddress: String?
     package var method = AuthMethod.account
     /// Nil if the client's statements run as the node's shared client account.
     package private(set) var account: DatabaseAccount?
     package private(set) var isLoggedIn = false { didSet { if oldValue { anonymousSinceMs = EventLoop.nowMs() } } }
     package private(set) var isLoggingIn = false
-    /// The connection of a login that the node cannot repeat, such as one with ed25519.
+    /// The database connection that the login opened. It is kept only if the node cannot log in again by itself, as with ed25519.
     package private(set) var boundConnection: MariaDBConnection?
     let authenticator: Authenticator
     /// Nil once the client has disconnected.
@@ -74,14 +73,12 @@ package final class ClientIdentity {
         switch method {
         case .account: false
         case .dataDirectory, .clusterSecret: true
-        // A reload may have changed the list.
+        // Checked every time, because a configuration reload may have changed `tls.operators`.
         case .certificate(let name): node.facts.settings.tls.isOperator(name)
         }
     }
 
-    /// Whether the client may send requests.
     package var isAllowed: Bool { isLoggedIn || isOperator || node.facts.settings.authentication == .none }
-    /// Whether its time to log in is over.
     package var isOverdue: Bool { !isAllowed && EventLoop.nowMs() - anonymousSinceMs > Authenticator.loginMs }
 
     /// The client as the audit log names it.
@@ -131,12 +128,12 @@ package final class ClientIdentity {
     package func logIn(user: [UInt8], password: [UInt8], done: @escaping Done) {
         let account = DatabaseAccount(
             user: String(decoding: user, as: UTF8.self), password: String(decoding: password, as: UTF8.self), host: remoteAddress)
-        // An empty password proves nothing.
+        // An empty password is always rejected, because it does not prove the client's identity.
         guard !password.isEmpty else { return reject(account.user, done) }
         logIn(account, deadlineMs: loginDeadlineMs, done)
     }
 
-    /// Logs in as the client of a slave. The client's address counts only if the slave has signed it with one of `secrets`.
+    /// Logs in with the credentials that a slave forwarded for its client. The forwarded address is trusted only if signed with one of `secrets`.
     package func logIn(_ login: ForwardedLogin, secrets: [[UInt8]], done: @escaping Done) {
         var account = login.account
         if !login.isSealed(by: secrets) { (account.host, account.agreement) = (remoteAddress, nil) }
@@ -145,7 +142,7 @@ package final class ClientIdentity {
         attempt()
     }
 
-    /// Uses TLS towards the database if the account requires it and the client has it.
+    /// If the account requires TLS and the client's connection is encrypted, the database login uses TLS too.
     private func logIn(_ account: DatabaseAccount, deadlineMs: Int, _ done: @escaping Done) {
         let again = { [self] in logIn(account, deadlineMs: deadlineMs, done) }
         guard let agreement else { return check(account, deadlineMs: deadlineMs, again: again, done) }
@@ -216,7 +213,7 @@ package final class ClientIdentity {
                 if !hasBegun { auditFailure(of: account.user) }
                 peer?.close()
             } done: { [self] result in
-                // A response that the client gave to the database itself cannot be used twice.
+                // A retry needs the password hash, because a response that was relayed to the database is valid for one challenge only.
                 let isRepeatable = completed.passwordHash != nil || node.facts.notReady != nil
                 if case .failure(.databaseDown) = result, isRepeatable, node.facts.wasReady, mayWait(until: deadlineMs) {
                     return retry { [self] in challenge(account, relay, deadlineMs: deadlineMs, done) }
@@ -228,7 +225,7 @@ package final class ClientIdentity {
 
     private func challengeEnded(_ result: Result<VerifiedLogin, PoolError>, user: String, _ done: @escaping Done) {
         let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
-        // This counts for a client that has disconnected too: a second challenge told it that the password was wrong.
+        // Count the failure even if the client has disconnected: it may have learned from a second challenge that the password was wrong.
         if isWrong {
             authenticator.slots.recordWrongPassword()
             auditFailure(of: user)

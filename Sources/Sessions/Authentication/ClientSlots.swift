@@ -1,15 +1,15 @@
 package import EventLoop
 import Synchronization
 
-/// Admission control for all loops: counts connected clients, and knows those that have not logged in, which give way when slots run out.
+/// Counts the connected clients of all event loops. Clients that have not logged in are evicted when connection slots run out.
 package final class ClientSlots: Sendable {
     /// A client that has not logged in.
     package struct Anonymous: Sendable {
         let session: UInt64
         let host: PeerHost
-        /// Asks it to give its slot to a new client.
+        /// Asks this client to disconnect, so that a new client can have its slot.
         package let evictForNewClient: LoopCallback
-        /// Asks it to leave, because its address has too many anonymous connections.
+        /// Asks this client to disconnect, because its address has too many connections that have not logged in.
         let evictForHostLimit: LoopCallback
 
         package init(session: UInt64, host: PeerHost, evictForNewClient: LoopCallback, evictForHostLimit: LoopCallback) {
@@ -38,7 +38,7 @@ package final class ClientSlots: Sendable {
     }
 
     private static let unidentifiedMaxInAll = 64
-    /// A wrong password disables the login cache's fast path for this long.
+    /// After a wrong password, even cached logins go through the rate limiter for this long.
     private static let quietMs = 60_000
 
     /// The number of loops that serve clients.
@@ -50,7 +50,6 @@ package final class ClientSlots: Sendable {
 
     package init(loops: Int) { self.loops = loops }
 
-    /// The number of connected clients.
     package var count: Int { state.withLock(\.taken) }
 
     package func nextClientNumber() -> UInt64 { lastNumber.wrappingAdd(1, ordering: .relaxed).newValue }
@@ -68,7 +67,7 @@ package final class ClientSlots: Sendable {
         evicted?.evictForHostLimit.call()
     }
 
-    /// Lists a client again that was chosen for eviction and stays.
+    /// Puts a client back on the list of eviction candidates, after it was chosen for eviction but stayed connected.
     package func keep(_ anonymous: Anonymous) { state.withLock { $0.add(anonymous) } }
 
     package func leave(_ session: UInt64) {
@@ -85,10 +84,10 @@ package final class ClientSlots: Sendable {
 
     // MARK: Connections without a slot
 
-    /// The number of connections without a slot that each loop may keep until their first line shows whether they are nodes.
+    /// How many connections without a slot each loop may hold while it waits for their first line, which shows whether they come from nodes.
     package var unidentifiedMax: Int { max(1, min(Self.unidentifiedMaxInAll, DescriptorReserve.size / 2) / loops) }
 
-    /// Counts an accepted connection on its way to a loop. Returns false if the loops are backlogged and it uses a reserved descriptor.
+    /// Counts an accepted connection until its event loop picks it up. Returns false if too many are pending and the descriptor is reserved.
     package func beginHandoff(_ descriptor: Int32) -> Bool {
         guard inTransit.load(ordering: .relaxed) < Self.unidentifiedMaxInAll || !DescriptorReserve.has(descriptor) else { return false }
         inTransit.wrappingAdd(1, ordering: .relaxed)
@@ -101,6 +100,6 @@ package final class ClientSlots: Sendable {
 
     func recordWrongPassword() { lastWrongPasswordMs.store(EventLoop.nowMs(), ordering: .relaxed) }
 
-    /// Whether no wrong password was tried lately, so that a cached login may skip the rate limiter.
+    /// Whether a cached login may skip the rate limiter, which it may if no client has sent a wrong password recently.
     var isQuiet: Bool { EventLoop.nowMs() - lastWrongPasswordMs.load(ordering: .relaxed) > Self.quietMs }
 }

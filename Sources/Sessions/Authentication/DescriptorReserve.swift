@@ -14,7 +14,7 @@ package enum DescriptorReserve {
 
     package static func has(_ descriptor: Int32) -> Bool { Int(descriptor) >= limit - size }
 
-    /// Returns the descriptor of a connection that a session opened. Closes it and throws EMFILE if it is a reserved one.
+    /// Returns the descriptor unchanged if it is not reserved. Otherwise closes it and throws EMFILE.
     package static func leave(_ descriptor: Int32) throws(SystemError) -> Int32 {
         guard has(descriptor) else { return descriptor }
         close(descriptor)

@@ -11,7 +11,6 @@ import NodeLogging
     }
 
     private static let tickMs = 50
-    /// The shortest interval between two log warnings about password guessing.
     private static let toldMs = 60_000
 
     /// Logins have their own pool, because clients can exhaust the pool for statements.
@@ -21,7 +20,7 @@ import NodeLogging
     private let rights: PrivilegeWatch
     private let pool: ConnectionPool
     private var limit = LoginRateLimiter()
-    /// The waiting logins, by session number.
+    /// Keyed by session number.
     private var logins: [UInt64: Login] = [:]
     private var timer: TimerID?
     private var lastToldMs = Int.min / 2
@@ -70,7 +69,6 @@ import NodeLogging
         begin(limit.came(session, from: host, hasFailed: hasFailed, nowMs: EventLoop.nowMs()))
     }
 
-    /// Cancels the wait of a client that has disconnected.
     package func leave(_ session: UInt64) {
         guard let login = logins.removeValue(forKey: session) else { return }
         limit.left(session, from: login.host)

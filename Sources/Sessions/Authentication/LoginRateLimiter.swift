@@ -3,8 +3,8 @@ import NodeCore
 
 /// Rate-limits wrong passwords by client address, however many connections the address has.
 ///
-/// Each login is charged `costMs`, which is refunded if the password is right. Once an address owes `aheadMs`, its logins wait. This slows
-/// down guessing, but not a host with many valid clients. A connection's first login has priority over retries after a failure.
+/// Each login adds `costPerLoginMs` to its address's debt, which passing time pays off. A correct password is refunded, so a host with many valid
+/// clients is not slowed down. Logins wait while the debt is at `debtMaxMs`. A connection's first login has priority over retries.
 struct LoginRateLimiter {
     static let costMs = 100
     static let aheadMs = 1000
@@ -15,11 +15,10 @@ struct LoginRateLimiter {
     static let failuresMin = 10
 
     private struct AddressState {
-        /// The time at which all of the address's attempts are paid off.
+        /// The time at which the address's debt falls to zero.
         var paidMs: Int
         var wrong = 0
         var lastWrongMs = Int.min / 2
-        /// The waiting logins: first attempts of a connection, and retries after a failure.
         var first: [UInt64] = []
         var again: [UInt64] = []
 
@@ -50,7 +49,7 @@ struct LoginRateLimiter {
         return go(on: host, visitor, nowMs)
     }
 
-    /// Returns the waiting logins that may proceed by now.
+    /// Dequeues and returns the waiting logins that may proceed now.
     mutating func ticked(nowMs: Int) -> [UInt64] {
         var going: [UInt64] = []
         for host in waitingHosts { if let visitor = visitors[host] { going += go(on: host, visitor, nowMs) } }
@@ -78,7 +77,6 @@ struct LoginRateLimiter {
         return visitor.wrong
     }
 
-    /// Removes a waiting login whose client has disconnected.
     mutating func left(_ login: UInt64, from host: PeerHost) {
         visitors[host]?.first.removeAll { $0 == login }
         visitors[host]?.again.removeAll { $0 == login }

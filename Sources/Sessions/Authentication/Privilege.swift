@@ -3,9 +3,9 @@ import MariaDBConnector
 import NodeConfig
 import NodeCore
 
-/// A permission that a command needs and no SQL statement would check.
+/// A privilege required by one of the node's own commands. The database never sees these commands, so the node must check the privilege.
 ///
-/// The database decides: a fresh login of the account runs a harmless statement that needs the same privilege. Default roles, PUBLIC and
+/// To check it, the node logs in with the client's account and runs a harmless statement that needs the same privilege. Default roles, PUBLIC and
 /// recent grants therefore count.
 package enum Privilege {
     /// Changing the cluster, which needs REPLICATION MASTER ADMIN.
@@ -14,7 +14,7 @@ package enum Privilege {
     case killOthers
     case read(VerifyScope)
 
-    /// Calls `done` with nil if the client has the privilege. Every client does on a node without accounts.
+    /// Calls `done` with nil if the client has the privilege. On a node without accounts every client has it, except on a witness.
     package func check(_ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {
         let (authenticator, settings) = (client.authenticator, client.authenticator.node.facts.settings)
         if case .operateCluster = self, settings.role == .witness, settings.cluster.secret != nil, !client.isOperator {
@@ -22,7 +22,7 @@ package enum Privilege {
             return done(ReplyError(.adminRefused, "a witness has no accounts: \(advice)"))
         }
         guard let account = client.account else { return done(nil) }
-        // The server allows every SET on a connection whose password has expired, so that one proves nothing.
+        // The server allows every SET on a connection whose password has expired, so such a connection cannot run the probe.
         if let connection = client.boundConnection, !connection.isExpired { return check(client, account.user, on: connection, done) }
         authenticator.query(probe, as: account) { result in
             guard client.isConnected else { return }
@@ -36,10 +36,10 @@ package enum Privilege {
         }
     }
 
-    /// Uses the session's own connection, because the node cannot repeat its login.
+    /// Runs the probe on the session's own connection, for accounts with which the node cannot log in a second time.
     private func check(_ client: ClientIdentity, _ user: String, on connection: MariaDBConnection, _ done: @escaping (ReplyError?) -> Void) {
         guard connection.isOpen else { return done(.loginLost) }
-        // A temporary table of the session could answer the probe.
+        // The session could fake read access by creating a temporary table with the probed table's name.
         if case .read = self {
             let message = "this needs a second login, which the node can't perform for \(user); use ddbnode console, or ddbnode verify"
             return done(ReplyError(.adminRefused, message))
@@ -60,7 +60,7 @@ package enum Privilege {
         case .operateCluster: return "SET GLOBAL rpl_semi_sync_master_trace_level = @@GLOBAL.rpl_semi_sync_master_trace_level"
         case .killOthers: return "SET GLOBAL connect_timeout = @@GLOBAL.connect_timeout"
         case .read(let scope):
-            // An account that may read a whole database is told that this table does not exist. Any other is denied access.
+            // Without a table, probe one that does not exist: an account that may read the whole database gets "no such table", others "denied".
             let database = Quoting.name(scope.database ?? "ddbnode: every database")
             guard let table = scope.table else { return "SELECT 1 FROM \(database).`ddbnode: every table` LIMIT 0" }
             return "SELECT * FROM \(database).\(Quoting.name(table)) LIMIT 0"

@@ -5,14 +5,14 @@ import NodeCore
 /// Detects privilege changes that make pooled connections outdated. MariaDB binds global privileges and roles to a connection when it is
 /// opened, and database privileges when the database is selected.
 ///
-/// Every change ends up in the grant tables, whether it was made through this node, by replication, or by root on the socket. Their
-/// checksums are compared once a second, and after each login, which must get the current privileges.
+/// Every privilege change reaches the grant tables, whether it comes through this node, by replication, or from root on the socket. The node
+/// therefore compares their checksums once a second, and after each login so that the new session gets the current privileges.
 @LoopActor package final class PrivilegeWatch {
     private static let tables = ["global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv"]
     private static let checksums = "CHECKSUM TABLE " + tables.map { "mysql." + $0 }.joined(separator: ", ")
     /// Direct changes to the grant tables take effect only at FLUSH PRIVILEGES.
     private static let flushes = "SHOW GLOBAL STATUS LIKE 'Com_flush'"
-    /// The timeout of a check. A GRANT locks the grant tables for as long as it waits for a quorum.
+    /// A check can block, because a GRANT locks the grant tables for as long as it waits for a quorum.
     private static let patienceMs = 1000
 
     private let loop: EventLoop
@@ -23,12 +23,10 @@ import NodeCore
     private var timer: TimerID?
     private var isUnderWay = false
     private var isLate = false
-    /// The callbacks that wait for the current check, and those that wait for the next one.
     private var asked: [@LoopActor () -> Void] = []
     private var waiting: [@LoopActor () -> Void] = []
-    /// Whether to invalidate again at the next tick. The server counts a statement when it begins, so it may take effect after the check.
+    /// Set after a change. The server counts a FLUSH when it begins, so connections opened just after the check may still get old privileges.
     private var settles = false
-    /// The number of changes detected so far.
     package private(set) var changes = 0
 
     package init(_ loop: EventLoop, _ rights: PrivilegeGeneration) {

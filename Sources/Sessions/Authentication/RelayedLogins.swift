@@ -1,8 +1,8 @@
 import EventLoop
 import MariaDBConnector
 
-/// Limits the logins in which the database challenges the client directly. Each holds a pooled connection until the client responds, which
-/// any client can delay. Only a few run at a time, and a client that keeps others waiting is disconnected.
+/// Limits concurrent logins in which the database challenges the client directly. Each holds a pooled connection until the client responds, so slow
+/// clients could exhaust the pool. A client that keeps other logins waiting is disconnected.
 final class RelayedLogins {
     private struct Login {
         let relay: any LoginRelay
@@ -11,7 +11,7 @@ final class RelayedLogins {
         let evict: (_ hasBegun: Bool) -> Void
     }
 
-    /// Relayed logins may use the pool's size divided by this number.
+    /// Relayed logins may use at most a quarter of the pool's connections.
     static let poolShare = 4
     /// The time that a client has to respond while other logins wait.
     private static let answerMs = 1000
@@ -27,7 +27,7 @@ final class RelayedLogins {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Queues a login, and calls `begin` when a slot is free. The caller must then call `leave`. `evict` must disconnect the client.
+    /// Queues a login, and calls `begin` when a slot is free. The caller must then call `releaseSlot`. `evict` must disconnect the client.
     func enter(_ relay: any LoginRelay, slotsMax: Int, begin: @escaping () -> Void, evict: @escaping (_ hasBegun: Bool) -> Void) {
         self.slotsMax = max(1, slotsMax)
         if waiting.count == Self.waitingMax { waiting.removeFirst().evict(false) }

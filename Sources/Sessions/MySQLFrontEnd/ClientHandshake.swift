@@ -8,7 +8,6 @@ final class ClientHandshake: LoginRelay {
     private(set) var nativeAnswer: NativeAnswer?
     var isNodesUser = false
     private let send: ([UInt8], UInt8) -> Void
-    /// The sequence number of the client's last packet.
     private var sequence: UInt8
     private(set) var salt: [UInt8]?
     private var answer: (([UInt8]?) -> Void)? { didSet { askedMs = answer.map { _ in EventLoop.nowMs() } } }
@@ -26,7 +25,7 @@ final class ClientHandshake: LoginRelay {
     func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
         guard !isGone else { return answer(nil) }
         self.answer = answer
-        // For COM_CHANGE_USER, clients use the last salt that they received.
+        // Remember the database's salt, because a client hashes its password for COM_CHANGE_USER with the last salt that it received.
         if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.plugin {
             salt = Array(asked.data.prefix(Greeting.saltBytes))
         }

@@ -7,7 +7,7 @@ final class ClientStatement {
     let sql: [UInt8]
     /// The database's description of the statement. Nil until it arrives.
     var prepared: PreparedStatement?
-    /// The result columns that the client was last sent.
+    /// The result columns that were last sent to the client, which may cache them.
     var described: [ColumnDefinition] = []
     /// The parameter types that the client last sent.
     private var types: [UInt8] = []
@@ -25,7 +25,7 @@ final class ClientStatement {
     /// Whether the last execution requested a cursor.
     private(set) var hasCursor = false
 
-    /// Returns the values of an execution. They always include the parameter types, because the connection may differ from the last one.
+    /// Returns the values of a COM_STMT_EXECUTE. Parameter types are always included, because each execution may use a different connection.
     func values(_ payload: [UInt8]) -> StatementValues {
         defer { dropLong() }
         var payload = payload
@@ -47,8 +47,7 @@ final class ClientStatement {
         return StatementValues(.bulk, payload: payload, database: prepared?.database)
     }
 
-    /// Inserts the saved types if the payload has none. After the header come the NULL bitmap, a "types follow" flag, the types and the
-    /// values.
+    /// Inserts the saved types if the payload has none. Payload layout: header, NULL bitmap, "types follow" flag, types, values.
     private func withTypes(_ payload: [UInt8], _ count: Int) -> [UInt8] {
         let flag = Self.headBytes + (count + 7) / 8
         guard count > 0, flag < payload.count else { return payload }
@@ -80,7 +79,6 @@ final class ClientStatement {
 struct ClientStatements {
     /// Like MariaDB's `max_prepared_stmt_count`, but per client.
     static let countMax = 16_382
-    /// The limit on the total size of the statements' texts.
     private static let bytesMax = 64 << 20
     /// The special ID that means the most recently prepared statement.
     private static let last: UInt32 = .max

@@ -2,8 +2,7 @@ import Digests
 import EventLoop
 import MySQLProtocol
 
-/// The protocol's compression layer, below its packets. Each frame has its length and its uncompressed length, which is 0 if it is not
-/// compressed.
+/// The compression layer that carries the protocol's packets. A frame's header has its length and its uncompressed length (0 if not compressed).
 ///
 /// Source: https://mariadb.com/kb/en/0-packet/#compressed-packet
 final class CompressedStream: TurnEndWork {
@@ -50,7 +49,7 @@ final class CompressedStream: TurnEndWork {
 
     // MARK: To the client
 
-    /// Buffers output until the end of the turn, so that many small packets share one frame.
+    /// Buffers output until the end of the current event loop iteration, so that many small packets share one frame.
     func write(_ fill: (inout [UInt8]) -> Void) {
         fill(&output)
         if output.count >= 1 << 18 { flush() }

@@ -2,7 +2,7 @@ import ClusterModel
 import SessionRuntime
 import TextProtocol
 
-/// Recognizes a text protocol command that is sent as a query, so that any MariaDB client can serve as an admin console.
+/// Recognizes a node command such as `.status` that is sent as a SQL query, so that any MariaDB client can serve as an admin console.
 enum DotCommand {
     private static let bytesMax = 4096
 

@@ -1,7 +1,7 @@
 import ClusterModel
 import MySQLProtocol
 
-/// An error as drivers receive it. A node's error gets the MariaDB number to which drivers, pools and frameworks react correctly.
+/// An error in MariaDB's wire format. The node's own errors are given MariaDB error numbers to which drivers and pools react correctly.
 struct MySQLError {
     let packet: ERRPacket
     /// Whether the connection is closed after the error, so that the client reconnects, possibly to another node.
@@ -87,7 +87,7 @@ struct MySQLError {
             switch word {
             case .idGone: self = .deadlock
             case .masterUnreachable, .notReady, .poolExhausted, .staleRead, .waitTimeout, .idOpen: self = .lockWaitTimeout
-            // The statement's outcome is unknown, or this node cannot serve. A new connection has no state, and may reach another node.
+            // The statement's outcome is unknown, or this node cannot serve. Disconnecting makes the client start afresh, possibly on another node.
             case .connectionLost, .noQuorum, .databaseDown, .removed, .shuttingDown, .idleTimeout: self = .connectionKilled
             case .dropRefused, .databaseRefused, .adminRefused, .nodeOwned, .filesRefused: self = .accessDenied
             case .notRepeatable, .dynamicRefused: self = .notSupported

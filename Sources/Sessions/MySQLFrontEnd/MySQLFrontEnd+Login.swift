@@ -139,7 +139,7 @@ extension MySQLFrontEnd {
         ask(.logInAgain, .nothing)
     }
 
-    /// Performs the next change of user. All earlier requests have been answered, and later ones wait for the new account.
+    /// Performs the next queued COM_CHANGE_USER. All earlier requests have been answered, and later ones wait until the login has finished.
     func logInAgain() {
         guard !changes.isEmpty else { return session.answer([]) }
         let (change, capabilities) = (changes.removeFirst(), replies.capabilities)

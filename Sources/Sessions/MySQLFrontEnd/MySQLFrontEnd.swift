@@ -14,12 +14,11 @@ import TextProtocol
 /// One client connection of the MariaDB protocol. It decodes packets into requests.
 final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     enum State {
-        /// Waiting for the client's handshake response.
         case greeted
         /// The database is authenticating the client.
         case loggingIn(ClientHandshake)
         case serving
-        /// The client is streaming the binlog, and its further input is ignored.
+        /// The node is streaming the binlog to the client, and ignores the client's further input.
         case feeding(ReplicaFeed)
         case over
     }
@@ -61,7 +60,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             collation: service.environment.greeting.collation, status: service.environment.greeting.status)
         replies.send(greeting.payload, sequence: 0)
         service.environment.loop.after(milliseconds: Authenticator.loginMs) { [weak self] in
-            // Partial input does not extend the deadline.
+            // The login deadline applies even if part of the handshake response has arrived.
             if let self, case .greeted = self.state { self.channel.close() }
         }
     }
@@ -103,7 +102,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         session.ended()
     }
 
-    /// Passes on the packets of a LOAD DATA LOCAL file.
+    /// Passes the packets of a LOAD DATA LOCAL file to the session.
     private func readFile() {
         do throws(PacketError) {
             while replies.awaitsFile, let (part, sequence) = try packets.next({ ([UInt8]($0), $1) }) {
@@ -264,7 +263,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     func lastRequest() -> ClientRequest? { nil }
     var unreadBytes: Int { packets.heldBytes + longBytes + (replies.compression?.heldBytes ?? 0) }
-    /// The client gets an error and is disconnected, because it could not know which of its requests was skipped.
+    /// Discards a partly received request. The client gets an error and is disconnected, because it cannot tell which request was dropped.
     func dropUnfinished() -> Bool {
         guard case .serving = state else { return false }
         state = .over

@@ -5,8 +5,7 @@ import MariaDBConnector
 import MySQLProtocol
 import SessionRuntime
 
-/// Encodes replies as MariaDB packets. The database's rows pass through unchanged, and the packets around them follow the client's
-/// capabilities.
+/// Encodes replies as MariaDB packets. Rows pass through unchanged; all other packets are encoded for the client's capabilities.
 final class MySQLReplies: ReplySink {
     private let channel: Channel
     var capabilities: Capabilities = []
@@ -21,8 +20,7 @@ final class MySQLReplies: ReplySink {
     private var owesEOF = false
     /// Whether further rows can be sent directly, because no other packet must precede them.
     private var passesRows = false
-    /// The first row is held back, because the EOF packet before it must flag a procedure's OUT parameters, which only the result's end
-    /// reveals.
+    /// The EOF packet before the first row must flag a procedure's OUT parameters. That flag arrives only at the result's end, so the row waits.
     private var firstRow: [UInt8]?
     /// Whether the client has received only part of a row.
     private var isWithinRow = false
@@ -85,8 +83,7 @@ final class MySQLReplies: ReplySink {
 
     private var isExtended: Bool { capabilities.contains(.extendedMetadata) }
 
-    /// Sends the EOF packet between columns and rows, if the client needs one. It is deferred, because a cursor's reply has only one EOF
-    /// and no rows.
+    /// Sends the EOF packet between columns and rows, if the client needs one. It is not sent with the columns, because a cursor's reply has one EOF.
     private func endColumns(warnings: UInt64 = 0) {
         guard owesEOF else { return }
         owesEOF = false
@@ -114,7 +111,7 @@ final class MySQLReplies: ReplySink {
         payload.append(first)
         payload.append(lengthEncoded: end.affected)
         payload.append(lengthEncoded: end.insertID)
-        // The client reads a certificate proof up to the end of the packet, so nothing may follow it.
+        // An info field that starts with 1 is the TLS certificate proof. The client reads it to the end of the packet, so nothing may follow.
         let isProof = end.info.first == 1
         let told = capabilities.contains(.sessionTracking) && !isProof ? untold + end.session : []
         let session = told.isEmpty ? [] : tracking.wanted(of: told)
@@ -131,7 +128,7 @@ final class MySQLReplies: ReplySink {
     func columns(_ columns: [ColumnDefinition]) {
         guard let shape = begin() else { return }
         (isInRows, passesRows) = (true, false)
-        // The EOF packet after the columns may be sent before the database reports the flags.
+        // Update the status now, because the EOF packet after the columns may be sent before the database reports its status flags.
         if !capabilities.contains(.deprecateEOF) { status = status(at: ResultEnd()).union(status.intersection(.moreResults)) }
         switch shape.kind {
         case .result, .preparation, .fetched: break
@@ -224,7 +221,7 @@ final class MySQLReplies: ReplySink {
         self.sequence = sequence &+ 1
     }
 
-    /// Only a database knows whether the open transaction is read-only.
+    /// Returns the status flags for a reply. If no database sent flags, the transaction's read-only flag is kept from the previous reply.
     private func status(at end: ResultEnd) -> ServerStatus {
         var new = sessionStatus(end.status).subtracting([.sessionChanged, .moreResults])
         if end.status == nil, new.contains(.inTransaction) { new.formUnion(status.intersection(.inReadOnlyTransaction)) }
@@ -245,7 +242,7 @@ final class MySQLReplies: ReplySink {
             } else if capabilities.contains(.deprecateEOF) {
                 sendOK(end, first: 0xfe)
             } else {
-                // An EOF packet cannot carry session state changes.
+                // An EOF packet cannot carry session state changes, so they wait for the next OK packet.
                 if untold.count < Self.heldBytesMax { untold += end.session }
                 sendEOF(warnings: end.warnings)
             }
@@ -273,7 +270,7 @@ final class MySQLReplies: ReplySink {
         // The client would read an error packet as part of the unfinished row.
         if isWithinRow { return closeWhenSent() }
         let shape = begin()
-        // A later request sends the reply.
+        // This request is an internal step of a client command, and a later step sends the reply.
         if case .nothing? = shape?.kind { return end() }
         // A cursor that fails to open has no EOF packet after its columns.
         if shape?.hasCursor ?? false, firstRow == nil { owesEOF = false }

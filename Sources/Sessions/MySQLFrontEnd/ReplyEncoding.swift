@@ -3,9 +3,9 @@ import MySQLProtocol
 /// How the reply to one request is written.
 struct ReplyEncoding {
     enum Kind {
-        /// The database's result as it is. A command's fields become a row.
+        /// The database's result, unchanged. For one of the node's own commands, the reply's fields are sent as one row.
         case result
-        /// No reply, because the request is an internal step of another, which sends the reply.
+        /// The request is an internal step of a client command, and a later step sends the reply.
         case nothing
         /// A plain OK packet, whatever the result contains.
         case done
@@ -31,7 +31,7 @@ struct ReplyEncoding {
     var isCall = false
     /// Whether an error closes the connection, as it does after a failed login.
     var closesOnError = false
-    /// The info field of the OK packet for `done`.
+    /// The info field of the OK packet, if `kind` is `okPacket`.
     var info: [UInt8] = []
 
     func beginning(at sequence: UInt8) -> ReplyEncoding {

@@ -18,7 +18,7 @@ struct SessionTracking {
         return settings.sql
     }
 
-    /// Returns those of the server's session state changes that the client tracks. Both are in the format of the OK packet.
+    /// Filters the server's session state changes down to those that the client tracks. Input and output have the OK packet's format.
     func wanted(of told: [UInt8]) -> [UInt8] {
         var wanted: [UInt8] = []
         told.withUnsafeBytes { bytes in

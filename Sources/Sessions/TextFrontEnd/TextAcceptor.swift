@@ -16,7 +16,7 @@ import TextProtocol
     func peerArrived(_ connection: Connection, version: Int, rest: [UInt8])
 }
 
-/// Accepts connections of the text protocol: clients while slots are free, and other nodes always.
+/// Accepts connections of the text protocol. A client needs a free connection slot; another node is accepted without one.
 package struct TextAcceptor {
     /// The limit on operator connections, which is separate from the limit on clients.
     private static let operatorsMax = 16
@@ -53,8 +53,8 @@ package struct TextAcceptor {
         }
     }
 
-    /// Accepts a connection on the data directory's socket, which only the node's user and root can open. They can read the data files
-    /// anyway, so they need no login. This also lets them operate a node whose database is down and cannot check accounts.
+    /// Accepts a connection on the data directory's socket, which only the node's user and root can open. These users need no login, because they can
+    /// read the data files anyway. They can therefore operate a node even while its database is down.
     package func acceptOperator(_ descriptor: Int32) {
         let channel = Channel(service.environment.loop, descriptor)
         if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
@@ -89,7 +89,7 @@ extension ReplyError {
 
 }
 
-/// A connection that found no free slot. It is accepted if its first line shows that it is another node's, and rejected otherwise.
+/// A connection that arrived while no client slot was free. It is kept only if its first line shows that it comes from another node.
 private final class UnidentifiedConnection: ChannelHandler {
     private static let lineBytesMax = 64
     private static let beginnings = [".link ", ".peer "].map { Array($0.utf8) }
@@ -117,7 +117,7 @@ private final class UnidentifiedConnection: ChannelHandler {
         let client = TextFrontEnd(door, channel)
         channel.handOver(to: client)
         bytes.withUnsafeBytes { client.received($0) }
-        // A real peer connection has been detached by now, so this closes only one that merely began like one.
+        // A valid node connection has been handed over by now, so this closes only a connection whose first line was invalid.
         channel.closeWhenSent()
     }
 

@@ -8,7 +8,7 @@ import TextProtocol
 
 /// One client connection of the text protocol. It decodes lines into requests, and encodes replies as lines or JSON.
 final class TextFrontEnd: ChannelHandler, FrontEnd {
-    /// This is too small to count against the shared output budget, so unauthenticated clients that do not read cannot exhaust it.
+    /// An output buffer this small is not charged to the shared output budget, so clients that never log in or read cannot exhaust that budget.
     private static let outputBytesMaxBeforeLogin = 8 << 10
 
     private let outputBytesMax: Int
@@ -69,8 +69,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         return nil
     }
 
-    /// Returns a fatal error if the connection violates the TLS policy, or nil. A client's first request also authorizes it by its
-    /// transport.
+    /// Returns a fatal error if the connection violates the TLS policy. On a client's first request, it also calls `authorizeByTransport`.
     private func refusal(of request: Request) -> ClientRequest? {
         if case .command(.forwarded) = request, !door.service.environment.common.encryption.admits(channel) { return .fatal(.plain) }
         guard !hasBegun else { return nil }
@@ -80,7 +79,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         return door.service.environment.common.encryption.lets(channel) ? nil : .fatal(.plainClient)
     }
 
-    /// A client with the cluster's secret could copy all data as a node does, so it gets full access.
+    /// Grants full access for an operator's certificate or the cluster's secret. A client with the secret could copy all data as a node does anyway.
     private func authorizeByTransport() {
         guard let transport = channel.transport else { return }
         if transport.isNode { return session.identity.method = .clusterSecret }
@@ -88,7 +87,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
         session.identity.method = .certificate(name)
     }
 
-    /// Hands another node's connection over to the node's own loop.
+    /// Moves a connection from another node off this client loop and onto the node's main event loop.
     private func isNode(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
         let (nodes, rest) = (door.nodes, reader.drainRemainingBytes())
         session.ended()
@@ -124,7 +123,7 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 }
 
 extension Request {
-    /// Whether a client sent the request. Other nodes have their own admission rules.
+    /// False for the requests of other nodes, which have their own admission rules.
     fileprivate var isClients: Bool {
         switch self {
         case .command(.link), .command(.peer), .command(.forwarded): false

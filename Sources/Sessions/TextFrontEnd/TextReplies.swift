@@ -28,7 +28,7 @@ final class TextReplies: ReplySink {
 
     func row(_ row: borrowing ResultRow) {
         let row = copy row
-        // `rows` is moved into a local variable while it is mutated, to avoid overlapping access to this object.
+        // `rowsWriter` is moved into a local variable while it is mutated, to avoid overlapping access to this object.
         guard var writer = rows else { return }
         rows = nil
         channel.write { out in

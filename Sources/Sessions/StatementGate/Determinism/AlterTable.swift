@@ -1,7 +1,6 @@
-/// The changes in an ALTER TABLE that decide whether it gives the same result on every node.
+/// The properties of an ALTER TABLE that determine whether it gives the same result on every node.
 struct AlterTable {
     private(set) var engines: [String] = []
-    /// Whether a new column has a nondeterministic default.
     private(set) var addsNondeterministicDefault = false
     private(set) var generatesNondeterministically = false
     /// Whether existing rows are assigned AUTO_INCREMENT values.
@@ -22,7 +21,7 @@ struct AlterTable {
 
     private mutating func note(_ tokens: DDLTokens, _ item: Range<Int>) {
         var start = item.lowerBound
-        // NOWAIT, WAIT 5
+        // Skip NOWAIT or WAIT n.
         if tokens.word(start) == "nowait" { start += 1 }
         if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.pieces[start + 1].kind == .number { start += 2 }
         switch tokens.word(start) {

@@ -1,4 +1,4 @@
-/// Kinds of statement that replicate as text and that other nodes re-execute, grouped by the settings that can affect the result.
+/// Kinds of statement that replicate as SQL text, so that slaves re-execute them. They are grouped by the settings that can affect the result.
 package struct DDLKinds: OptionSet, Hashable, Sendable {
     package let rawValue: UInt16
 
@@ -25,7 +25,7 @@ package struct DDLKinds: OptionSet, Hashable, Sendable {
     /// A stored program whose body contains CREATE TABLE … SELECT.
     package static let storedFromQuery = DDLKinds(rawValue: 1 << 8)
 
-    /// DDL for which the text itself sets a sql_mode that makes the server log it incompletely, or a sql_mode that is not a literal.
+    /// DDL that sets its own sql_mode, either to a non-literal or to a mode under which the server omits parts of the DDL from the binlog.
     package static let lossySQLMode = DDLKinds(rawValue: 1 << 9)
 
     static let create: DDLKinds = [createWithoutEngine, createWithEngine, createFromQuery]

@@ -87,7 +87,7 @@ struct DDLTokens {
 
     // MARK: Clauses that matter in any position
 
-    /// DATA DIRECTORY [=] '…', INDEX DIRECTORY [=] '…'
+    /// Whether the statement has DATA DIRECTORY [=] '…' or INDEX DIRECTORY [=] '…'.
     var namesDirectory: Bool {
         all.contains { index in
             guard word(index) == "data" || word(index) == "index", word(index + 1) == "directory" else { return false }
@@ -105,10 +105,9 @@ struct DDLTokens {
         }
     }
 
-    /// WITH SYSTEM VERSIONING
     var isVersioned: Bool { all.contains { words("with", "system", "versioning", at: $0) } }
 
-    /// REFERENCES … ON … CASCADE, SET NULL, SET DEFAULT
+    /// Whether a foreign key has ON DELETE or ON UPDATE with CASCADE, SET NULL or SET DEFAULT.
     var hasCascade: Bool {
         all.contains { index in
             guard word(index) == "on", word(index + 1) == "delete" || word(index + 1) == "update" else { return false }
@@ -135,12 +134,11 @@ struct DDLTokens {
     /// Nondeterministic functions that need no parentheses, some only in Oracle mode.
     private static let nondeterministicWords: Set<String> = ["current_user", "current_role", "nextval", "currval", "sysdate"]
 
-    /// Whether the column is generated, AS (expression), from a nondeterministic expression.
+    /// Whether the column is a generated column, `AS (expression)`, with a nondeterministic expression.
     func hasNondeterministicExpression(in column: Range<Int>) -> Bool {
         outside(column).contains { word($0) == "as" && isCharacter($0 + 1, "(") && isNondeterministic(in: $0 + 1..<closing($0 + 1, in: column)) }
     }
 
-    /// Whether the column's DEFAULT expression is nondeterministic.
     func hasNondeterministicDefault(in column: Range<Int>) -> Bool {
         outside(column).contains { place in
             guard word(place) == "default" else { return false }

@@ -1,9 +1,9 @@
-/// The parts of a text that other nodes re-execute, and their dependencies on the session, the server or nondeterministic values.
+/// Describes what could make a SQL text give different results when slaves re-execute it: session settings, table state or nondeterministic values.
 package struct Determinism: Sendable, Equatable {
     package internal(set) var kinds: DDLKinds = []
     /// The sources of nondeterminism that the text alone reveals, in order.
     package internal(set) var obstacles: [NondeterminismReason] = []
-    /// Assignments in the text that affect DDL and are not visible in the session's state before the DDL runs.
+    /// The text's own assignments to variables that affect DDL. The session's state does not show them before the text runs.
     package internal(set) var settings: [Setting] = []
     /// The table checks to run against the server before the text executes.
     package internal(set) var looks: [TablePrecondition] = []
@@ -20,7 +20,7 @@ package struct Determinism: Sendable, Equatable {
             case server
             /// SET STATEMENT … FOR
             case statement
-            /// In a body or a compound statement.
+            /// SET inside a stored program or a compound statement.
             case body
             /// A plain SET, possibly among other statements.
             case session
@@ -40,7 +40,8 @@ package struct Determinism: Sendable, Equatable {
         for look in other.looks where !looks.contains(look) { looks.append(look) }
     }
 
-    /// Returns the analysis for use in a body. A body runs later, so table checks are impossible and are replaced by their assumed results.
+    /// Returns the analysis for a statement in a stored program or compound statement. Its tables cannot be checked in advance, so each check is
+    /// replaced by its assumed result.
     func unseen() -> Determinism {
         var found = self
         for look in looks where !look.isAssumedToPass { found.found(look.otherwise) }

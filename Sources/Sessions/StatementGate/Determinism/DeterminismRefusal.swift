@@ -25,7 +25,7 @@ func refusal(of classification: Classification, _ session: @autoclosure () -> Se
 
 private func explanation(for session: SessionOverrides, _ determinism: Determinism, _ isAlone: Bool) -> String? {
     let kinds = determinism.kinds
-    // The node can add the session's default engine to the statement text.
+    // A different default engine is harmless if the node can insert an explicit ENGINE clause into the statement.
     let carried = isAlone && determinism.engineInsertionOffset != nil ? SessionVariables.engines : []
     let shaping = session.variables.filter { !carried.contains($0) }
     if let name = shaping.first(where: { !kinds.isDisjoint(with: SessionVariables.kinds(affectedBy: $0)) }) {

@@ -5,7 +5,6 @@ package enum DeterministicFunction {
         names.contains(name) || name.hasPrefix("st_") || name.hasPrefix("mbr") || PureFunction.isNamed(name) && !others.contains(name)
     }
 
-    /// Whether the name is a built-in function that is known to be nondeterministic.
     package static func isKnownNondeterministic(_ name: String) -> Bool { others.contains(name) }
 
     /// Deterministic functions in addition to those in `PureFunction`.

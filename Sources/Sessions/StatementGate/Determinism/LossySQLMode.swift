@@ -3,7 +3,7 @@ enum LossySQLMode {
     /// The flags that affect CREATE TABLE … SELECT, whose logged text the server generates.
     static let affectingTables: Set<String> = [
         "NO_FIELD_OPTIONS", "NO_TABLE_OPTIONS", "NO_KEY_OPTIONS", "MYSQL40", "MYSQL323", "NO_BACKSLASH_ESCAPES",
-        // These combination modes imply some of the flags above, or omit as much.
+        // These combination modes imply some of the flags above, or cause the same omissions.
         "ANSI", "ORACLE", "DB2", "MSSQL", "POSTGRESQL", "MAXDB",
     ]
 

@@ -18,7 +18,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
     case currentRole
     case halfReplacedDatabase
 
-    /// The error message: the reason, a semicolon, and the alternative.
+    /// The error message: the reason, a semicolon, and what to do instead.
     package var explanation: String {
         switch self {
         case .chanceInExistingRows:

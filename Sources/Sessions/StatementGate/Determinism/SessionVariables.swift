@@ -1,4 +1,4 @@
-/// The effect of each session variable on DDL, which other nodes re-execute as text in their applier sessions.
+/// The effect of each session variable on DDL. It matters because slaves re-execute DDL in their own replication (applier) sessions.
 ///
 /// The lists come from running a corpus of DDL on a master and a replica with different values of every variable. A test fails if a server
 /// has a session variable that is not listed.
@@ -10,8 +10,7 @@ package enum SessionVariables {
         case carried
         /// Applier sessions use a permissive value, so they accept whatever the master accepted.
         case tolerated
-        /// DDL of these kinds could give a different result on other nodes, so it is refused while the session's value differs from the
-        /// server's.
+        /// The variable can change the result of these kinds of DDL. Such DDL is refused while the session's value differs from the server's.
         case shapes(DDLKinds)
         /// The node resets the variable, because changing it can make the server lose rows.
         case overruled
@@ -29,20 +28,19 @@ package enum SessionVariables {
         return harmless.contains(name) ? .harmless : nil
     }
 
-    /// Returns the kinds of DDL that the variable affects.
     package static func kinds(affectedBy name: String) -> DDLKinds { shaping[name] ?? [] }
 
     /// The variables whose server defaults the node queries.
     package static let watched: [String] = (shaping.keys + [uniqueChecks]).sorted()
 
-    /// With this and `foreign_key_checks` off, InnoDB bulk-loads an empty table by sorting rows in memory. It then loses the rows of
-    /// statements that fail on or skip a duplicate key: they are missing on the master, but present in the binlog.
+    /// With `unique_checks` and `foreign_key_checks` off, InnoDB bulk-loads an empty table by sorting rows in memory. If a statement then fails on or
+    /// skips a duplicate key, InnoDB loses its rows: they are missing on the master, but present in the binlog.
     package static let uniqueChecks = "unique_checks"
 
     /// The two names of the variable that selects the engine for a CREATE TABLE without ENGINE.
     package static let engines: Set<String> = ["default_storage_engine", "storage_engine"]
 
-    /// Makes applier sessions accept whatever the master accepted, and ignore a directory that dynamic SQL in a routine specified.
+    /// Makes a slave's applier sessions accept whatever the master accepted, and ignore DATA DIRECTORY clauses (the hex string is NO_DIR_IN_CREATE).
     /// The heap size is a multiple of 1024, because a strict `sql_mode` makes rounding an error.
     package static let forAppliers =
         "SET SESSION innodb_strict_mode=0, max_heap_table_size=4294966272, sql_mode=CONCAT_WS(0x2c, @@SESSION.sql_mode, 0x4e4f5f4449525f494e5f435245415445)"

@@ -98,8 +98,7 @@ extension StatementParser {
         if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) { found(.keylessSpatial) }
     }
 
-    /// The kinds for CREATE TABLE … SELECT. The server generates its logged definition under the session's sql_mode, or the one that the
-    /// text sets.
+    /// The DDL kinds to record for CREATE TABLE … SELECT. They depend on the sql_mode, under which the server generates the logged definition.
     private var fromQuery: DDLKinds {
         guard let givenMode else { return .createFromQuery }
         return LossySQLMode.affectingTables.isDisjoint(with: givenMode) ? [] : .lossySQLMode
@@ -126,21 +125,21 @@ extension StatementParser {
     private func hasUniqueKey(_ tokens: DDLTokens, _ element: Range<Int>) -> Bool {
         let first = tokens.word(element.lowerBound)
         if tokens.has(["primary", "unique"], in: element) { return true }
-        // `id SERIAL`, `id INT KEY`
+        // A column can also declare the key implicitly: `id SERIAL`, `id INT KEY`.
         let isKey = ["key", "index", "fulltext", "spatial", "constraint", "foreign", "check", "period"].contains(first)
         return !isKey && tokens.has(["serial", "key"], in: element.dropFirst().isEmpty ? element : element.lowerBound + 1..<element.upperBound)
     }
 
     // MARK: Indexes, events, statistics
 
-    /// CREATE … INDEX … ON table
+    /// Analyzes CREATE … INDEX … ON table.
     private mutating func noteIndex(_ tokens: DDLTokens, isSpatial: Bool) {
         repeats(.alter)
         guard isSpatial, let on = tokens.all.first(where: { tokens.word($0) == "on" }), let table = tokens.table(at: on + 1) else { return }
         look(table, .hasUniqueKey(besides: []), else: .keylessSpatial)
     }
 
-    /// DROP INDEX name ON table
+    /// Analyzes DROP INDEX name ON table.
     private mutating func noteDropIndex(_ tokens: DDLTokens) {
         guard tokens.word(1) == "index" else { return }
         repeats(.alter)
@@ -148,14 +147,14 @@ extension StatementParser {
         look(table, .hasUniqueKeyIfSpatial(besides: [tokens.pieces[on - 1].content]), else: .keylessSpatial)
     }
 
-    /// ON SCHEDULE … , up to DO
+    /// Checks an event's ON SCHEDULE clause, which ends at DO, for nondeterministic expressions.
     private mutating func noteSchedule(_ tokens: DDLTokens) {
         guard let schedule = tokens.all.first(where: { tokens.words("on", "schedule", at: $0) }) else { return }
         let end = tokens.all.first { $0 > schedule && tokens.word($0) == "do" } ?? tokens.pieces.count
         if tokens.isNondeterministic(in: schedule + 2..<max(schedule + 2, end)) { found(.chanceInSchedule) }
     }
 
-    /// ANALYZE [LOCAL | NO_WRITE_TO_BINLOG] TABLE … [PERSISTENT FOR …]
+    /// Checks ANALYZE [LOCAL | NO_WRITE_TO_BINLOG] TABLE … [PERSISTENT FOR …].
     private mutating func noteAnalyze(_ tokens: DDLTokens) {
         let isLocal = tokens.word(1) == "local" || tokens.word(1) == "no_write_to_binlog"
         guard isLocal || tokens.word(1) == "table" || tokens.word(1) == "tables" else { return }
@@ -163,7 +162,7 @@ extension StatementParser {
         if isLocal, tokens.all.contains(where: { tokens.words("persistent", "for", at: $0) }) { found(.localStatistics) }
     }
 
-    /// RENAME TABLE a TO b, …
+    /// Analyzes RENAME TABLE a TO b, …
     private mutating func noteRename(_ tokens: DDLTokens) {
         guard tokens.pieces.count > 2 else { return }
         for item in tokens.items(in: 2..<tokens.pieces.count) {

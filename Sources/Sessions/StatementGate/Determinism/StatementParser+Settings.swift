@@ -16,7 +16,7 @@ extension StatementParser {
     /// Merges the determinism analysis of a nested, prepared or dynamic statement.
     mutating func mergeDeterminism(_ inner: Determinism) { result.determinism.formUnion(isInBody ? inner.unseen() : inner) }
 
-    /// Checks an INSERT, REPLACE, UPDATE or DELETE for tables that each node maintains locally, whose rows other nodes would not find.
+    /// Detects an INSERT, REPLACE, UPDATE or DELETE on a table that each node maintains for itself. Slaves could not apply such row changes.
     mutating func noteNodeLocalTables() throws(ClassificationError.Reason) {
         var ahead = self
         for _ in 0..<Self.targetTokensMax {
@@ -30,11 +30,10 @@ extension StatementParser {
         }
     }
 
-    /// The table that stores the position from which a replica resumes. DDL is also checked for this name.
+    /// The table that stores the position from which a replica resumes. Both DML and DDL on it are refused.
     static let positions = "gtid_slave_pos"
     private static let targetTokensMax = 64
 
-    /// Analyzes the determinism of an account statement.
     mutating func noteAccountDeterminism(setsDefaultRole: Bool) throws(ClassificationError.Reason) {
         repeats(.accounts)
         var ahead = self

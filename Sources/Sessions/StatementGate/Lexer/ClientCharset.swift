@@ -1,4 +1,4 @@
-/// The lexical family of `@@character_set_client`: where bytes above 127 can occur, and whether they can consume a following ASCII byte.
+/// Groups the values of `@@character_set_client` by how the lexer must treat bytes above 127.
 ///
 /// A test checks each character set against a real server.
 package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {

@@ -11,8 +11,7 @@ package struct DigestText {
     private var out: [UInt8] = []
     private var previous = Token()
 
-    /// Returns a digest of at most 1 KiB. A statement that may contain a password is cut to two words, because the password may be
-    /// unquoted.
+    /// Returns a digest of at most 1 KiB. A statement that may contain a password is cut to two words, because the password may be unquoted.
     /// - Parameter readBytesMax: the length of the prefix that is read from a longer statement.
     package static func of(_ sql: [UInt8], mode: LexicalMode, classes: StatementClasses, readBytesMax: Int = readBytesMax) -> String {
         sql.prefix(readBytesMax).withUnsafeBytes { bytes in
@@ -30,7 +29,7 @@ package struct DigestText {
     }
 
     private mutating func add(_ token: Token, _ text: Slice<UnsafeRawBufferPointer>, isBeforeDigit: Bool) {
-        // A number's sign and a NULL in value position count as values too.
+        // A minus sign before a number, and a NULL where a value is expected, are hidden like other literals.
         let isValueNext = isOneOf("(,=<>", previous) || previous.kind == .assign
         if isValueNext, token.isPunctuation("-"), isBeforeDigit { return }
         if isBlank(before: token) { out.append(0x20) }

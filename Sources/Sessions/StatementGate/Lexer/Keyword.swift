@@ -1,4 +1,4 @@
-/// The keywords and function names that the gate recognizes. It treats all other words as identifiers.
+/// The keywords and function names that the statement parser recognizes. All other words are treated as identifiers.
 enum Keyword: String, CaseIterable {
     case after, aggregate, algorithm, all, alter, analyze, and, `as`, ascii, atomic, authid
     case backup, before, begin, benchmark, binary, binlog, body, byte

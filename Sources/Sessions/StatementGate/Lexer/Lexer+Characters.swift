@@ -49,8 +49,8 @@ extension Lexer {
     }
 }
 
-/// Returns false for characters that look like whitespace, punctuation or ASCII letters (C1 controls, Unicode spaces and punctuation,
-/// full-width forms), and for those beyond the Basic Multilingual Plane, which MariaDB rejects in unquoted identifiers.
+/// Returns false for characters that look like whitespace, punctuation or ASCII letters: C1 controls, Unicode spaces and punctuation, full-width
+/// forms. Also returns false beyond the Basic Multilingual Plane, because MariaDB rejects those characters in unquoted identifiers.
 func isValidInIdentifier(_ scalar: UInt32) -> Bool {
     switch scalar {
     case 0x80...0xA0, 0xAD, 0x1680, 0x180E, 0x2000...0x206F, 0x2E00...0x2E7F, 0x3000...0x3004, 0x3008...0x3020: false
@@ -60,8 +60,7 @@ func isValidInIdentifier(_ scalar: UInt32) -> Bool {
 }
 
 extension UnsafeRawBufferPointer {
-    /// Returns the offset of the first of the three bytes (or, with `foreign`, of any byte above 127) from `start` on, or `count` if there
-    /// is none.
+    /// Returns the offset of the first byte from `start` on that equals `one`, `two` or `three`, or else `count`. `foreign` also matches non-ASCII.
     /// Scans eight bytes at a time. Source: https://graphics.stanford.edu/~seander/bithacks.html#ZeroInWord
     @inline(__always)
     func offset(from start: Int, of one: UInt8, _ two: UInt8, _ three: UInt8, foreign: Bool = false) -> Int {

@@ -86,7 +86,7 @@ struct VersionComment {
     /// The offset at which the comment's content starts.
     let end: Int
 
-    /// The oldest supported server version. Every supported server executes the comments that this one does.
+    /// The oldest supported server version. A version comment up to this number is executed by every supported server.
     static let oldestServer = 100_600
     /// No real server has this version or a higher one. Dumps use such versions to hide text from all servers.
     private static let newestServer = 990_000

@@ -102,7 +102,7 @@ struct Lexer {
         } else {
             while let byte = peek(), isDigit(byte) { position += 1 }
             let following = peek() ?? 0
-            // `1..5` is a range.
+            // Two dots, as in `1..5`, are the range operator and not a decimal point.
             if following == 0x2E, peek(1) != 0x2E {
                 position += 1
                 readFraction()
@@ -196,7 +196,7 @@ struct Lexer {
             try readQuotedName(0x60, into: &token)
         default:
             let start = position
-            // The server reads bytes here, not whole characters, which is ambiguous if a second byte can be a quote.
+            // The server reads a variable name byte by byte. In gbk, big5 or sjis it could take a character's second byte for a quote, so refuse.
             if hasASCIITrailBytes, let byte = peek(), byte >= 0x80 { throw .strayCharacter }
             while let byte = peek(), isWord(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes { position += 1 }
             token.range = start..<position

@@ -1,7 +1,7 @@
 /// One token of a statement. It points into the text; nothing is copied.
 struct Token {
     enum Kind: Equatable {
-        /// An unquoted word. `keyword` is set if the gate knows the word and a keyword can occur at this position.
+        /// An unquoted word. `keyword` is set if the word is a `Keyword` and a keyword can occur at this position.
         case word
         case quotedName
         case string
@@ -12,7 +12,7 @@ struct Token {
         case systemVariable
         /// `:=`
         case assign
-        /// One character, in `byte`.
+        /// A single punctuation character, stored in `byte`.
         case punctuation
         case end
     }

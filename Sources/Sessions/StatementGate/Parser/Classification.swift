@@ -12,8 +12,8 @@ package struct Classification: Sendable, Equatable {
     /// The number of top-level statements.
     package var statementCount = 0
 
-    /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run
-    /// with more privileges than client statements have.
+    /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run with
+    /// elevated privileges.
     package internal(set) var office: AdminScope?
 
     /// For a DROP TABLE, the byte range from the first table name to the end of the text.
@@ -27,8 +27,8 @@ package struct Classification: Sendable, Equatable {
 
     package var isKill: Bool { killed != nil }
 
-    /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number refers to a connection of
-    /// the node that received the statement.
+    /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number is a client connection ID of the
+    /// node, not of the database.
     package var killTarget: Range<Int>? { office == .connections && statementCount == 1 ? killed : nil }
 
     /// Whether the only file access is a LOAD DATA LOCAL, which reads a file that the client sends.
@@ -38,12 +38,12 @@ package struct Classification: Sendable, Equatable {
     package enum AdminScope: Sendable, Hashable {
         /// The server, including `BACKUP` and `FLUSH TABLES … WITH READ LOCK`.
         case server
-        /// Another client's connection. The privilege to kill connections of one's own account is sufficient.
+        /// KILL of another connection. It needs no privilege beyond that of killing one's own account's connections.
         case connections
         case accounts
     }
 
-    /// The location of dynamic SQL whose text is not a literal. Always nil inside a body and in a multi-statement text.
+    /// The location of dynamic SQL whose text is not a literal. Nil in stored programs, compound statements and multi-statement texts.
     package internal(set) var dynamicText: DynamicText?
 
     package struct DynamicText: Sendable, Hashable {
@@ -53,7 +53,7 @@ package struct Classification: Sendable, Equatable {
         package let expression: Range<Int>
     }
 
-    /// The offsets of variable names assigned as `@@name`. Session tracking omits these, but reports the equivalent `@@SESSION.name`.
+    /// The offsets of variable names assigned as `@@name`. The server's session tracking reports `@@SESSION.name` assignments, but not these.
     var untold: [Int] = []
 
     /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil if there are none.
@@ -77,7 +77,7 @@ package struct Classification: Sendable, Equatable {
     /// The determinism analysis of the statements that other nodes re-execute.
     package internal(set) var determinism = Determinism()
 
-    /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same shape.
+    /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same hash.
     package internal(set) var shape: UInt64 = 0xcbf2_9ce4_8422_2325
 
     package init() {}

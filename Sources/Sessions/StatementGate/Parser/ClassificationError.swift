@@ -1,4 +1,4 @@
-/// The reason why the gate cannot classify a text. Neither role runs such a text.
+/// The reason why a SQL text cannot be classified. Both master and slave refuse such a text.
 package struct ClassificationError: Error, Equatable, Sendable {
     /// The start of the text, at most 60 characters. Bytes other than printable ASCII appear as `?`.
     package let firstWords: String

@@ -39,7 +39,7 @@ private func classifyRequest(
             let read = try classifyText(sql, mode: mode, prepared: prepared, reading: reading, depth: 0)
             if let others = joined { joined = try join(others, read) } else { joined = read }
         } catch {
-            // The text does nothing on a server that skips all of it.
+            // If this server version skips the whole text as a comment, the pass contributes nothing, which is not an error.
             if error != .empty { throw error }
         }
     }
@@ -89,8 +89,7 @@ private func join(_ one: Classification, _ other: Classification) throws(Classif
     return joined
 }
 
-/// Returns the versions of the comments that some server may skip. It also searches strings, which may cost an extra pass but misses
-/// nothing.
+/// Returns the versions of the comments that some server may skip. A match inside a string counts too, which only costs an extra parsing pass.
 private func ambiguousVersions(in sql: UnsafeRawBufferPointer) throws(ClassificationError.Reason) -> [Int] {
     var versions: [Int] = []
     var index = 0

@@ -1,6 +1,6 @@
 /// A session's prepared statements, stored so that EXECUTE can be classified. As in MariaDB, names are compared ignoring ASCII case.
 package struct PreparedStatements: Sendable, Equatable {
-    /// The maximum number of stored names. Further names are not stored, so their EXECUTE is classified as opaque.
+    /// The maximum number of stored names. An EXECUTE of a name beyond this limit is classified as unknown dynamic SQL (`opaque`).
     package static let countMax = 1024
 
     private var statements: [[UInt8]: Classification] = [:]

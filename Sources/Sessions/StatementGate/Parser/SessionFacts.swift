@@ -27,11 +27,11 @@
     /// HANDLER … OPEN
     package static let opensHandler = SessionFacts(rawValue: 1 << 13)
     package static let callsRoutine = SessionFacts(rawValue: 1 << 14)
-    /// Causes an implicit commit, as DDL, account statements and LOCK TABLES do.
+    /// The statement causes an implicit commit, as DDL, account statements and LOCK TABLES do.
     package static let implicitlyCommits = SessionFacts(rawValue: 1 << 15)
     /// LOCK TABLES with at least one WRITE lock, which must be held on the master.
     package static let locksForWriting = SessionFacts(rawValue: 1 << 16)
-    /// SET sql_mode to a value that changes the lexical mode, or to a non-literal.
+    /// SET sql_mode to a non-literal, or to a value that changes how SQL is tokenized.
     package static let setsSQLMode = SessionFacts(rawValue: 1 << 17)
     /// SET [SESSION] TRANSACTION READ WRITE
     package static let opensForWriting = SessionFacts(rawValue: 1 << 18)
@@ -39,7 +39,7 @@
     package static let changesOwnAccount = SessionFacts(rawValue: 1 << 19)
     /// SET STATEMENT … FOR, which restores the variables after the statement.
     package static let setsForStatement = SessionFacts(rawValue: 1 << 20)
-    /// SET NAMES or an equivalent, to a character set that changes the lexical mode, or to a non-literal.
+    /// SET NAMES or an equivalent, to a non-literal or to a character set that changes how SQL is tokenized.
     package static let setsCharset = SessionFacts(rawValue: 1 << 21)
     /// SQL_CALC_FOUND_ROWS: FOUND_ROWS() is likely to follow.
     package static let countsFoundRows = SessionFacts(rawValue: 1 << 22)
@@ -59,9 +59,9 @@
     package static let takesTime = SessionFacts(rawValue: 1 << 31)
     /// CONNECTION_ID(), whose result the client may use later.
     package static let readsConnectionID = SessionFacts(rawValue: 1 << 32)
-    /// Its result may list server variables: SHOW VARIABLES, the variable tables of information_schema, an endpoint variable in dynamic SQL.
+    /// The result may list server variables: SHOW VARIABLES, information_schema's variable tables, or `@@socket` and the like in dynamic SQL.
     package static let listsVariables = SessionFacts(rawValue: 1 << 33)
-    /// DDL on an unqualified table name that a system table has. It is refused if the current database is `mysql`.
+    /// DDL on an unqualified table name that matches a system table's. It is refused if the current database is `mysql`.
     package static let mayChangeSystemTable = SessionFacts(rawValue: 1 << 34)
     /// DDL on a system table of the `mysql` database.
     package static let changesSystemTable = SessionFacts(rawValue: 1 << 35)

@@ -13,7 +13,7 @@ package enum StatementClass: Int, CaseIterable, Hashable, Sendable {
     case transaction
     /// Changes session state but no data.
     case session
-    /// Would break the node's replication.
+    /// Would break replication, or change server state that the node manages.
     case breaksReplication
     case serverAdministration
     case serverFiles

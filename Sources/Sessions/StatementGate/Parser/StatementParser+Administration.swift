@@ -27,7 +27,7 @@ extension StatementParser {
         result.facts = facts.union(.implicitlyCommits)
     }
 
-    /// Looks ahead to the end of the statement for references to node-owned accounts and to the current account.
+    /// Looks ahead to the end of the statement for references to the node's own accounts (`ddbnode_…`) and to the session's account.
     mutating func noteAccounts(ownUnlessNamed: Bool) throws(ClassificationError.Reason) {
         var ahead = self
         var isOwn = ownUnlessNamed

@@ -1,4 +1,4 @@
-/// Parses compound statements. Every nested statement contributes to the classification.
+/// Parses compound statements. A "body" is the content of a compound statement or stored program; all its statements count in the classification.
 extension StatementParser {
     /// Parses a top-level compound statement, such as BEGIN NOT ATOMIC … END.
     mutating func compound() throws(ClassificationError.Reason) {
@@ -6,17 +6,17 @@ extension StatementParser {
         if result.classes.isEmpty { found(.read) }
     }
 
-    /// Parses one statement, simple or compound, as a body.
+    /// Parses one simple or compound statement with `isInBody` set.
     mutating func body() throws(ClassificationError.Reason) {
         try inBody { (parser) throws(ClassificationError.Reason) in try parser.bodyStatement() }
     }
 
-    /// Runs `read` in the context of a body, whose statements may execute in any order or not at all.
+    /// Runs `read` with `isInBody` set. The statements of a compound statement or stored program may execute in any order or not at all.
     mutating func inBody(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
         let (wasInBody, textsBefore, modeBefore, givenBefore) = (isInBody, dynamicLiteralsSeen, result.facts.contains(.setsSQLMode), givenMode)
         (isInBody, dynamicLiteralsSeen) = (true, (false, false))
         try read(&self)
-        // If the body changes the lexical mode, the meaning of its dynamic SQL depends on the execution order.
+        // If the body changes sql_mode or the character set, its dynamic SQL may be parsed under either setting, so treat it as unknown SQL.
         if dynamicLiteralsSeen.any && result.facts.contains(.setsSQLMode) || dynamicLiteralsSeen.foreign && result.facts.contains(.setsCharset) {
             joinOpaque()
         }
@@ -28,7 +28,7 @@ extension StatementParser {
         )
     }
 
-    /// Runs `body` one nesting level deeper. Throws if that exceeds `nestingMax`.
+    /// Runs `body` one nesting level deeper. Throws if that exceeds `nestingDepthMax`.
     mutating func nested(_ body: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
         nesting += 1
         guard nesting <= Self.nestingMax else { throw .tooDeep }
@@ -136,7 +136,7 @@ extension StatementParser {
         if token.isName { try advance() }
     }
 
-    /// BEGIN [NOT ATOMIC] … [EXCEPTION WHEN … THEN …] END [name]
+    /// Parses BEGIN [NOT ATOMIC] … [EXCEPTION WHEN … THEN …] END [name].
     mutating func block() throws(ClassificationError.Reason) {
         try expect(.begin)
         if try accept(.not) { try expect(.atomic) }
@@ -156,7 +156,7 @@ extension StatementParser {
         if token.isName { try qualifiedName() }
     }
 
-    /// IF … THEN … ELSEIF … THEN … ELSE … END IF
+    /// Parses IF … THEN … ELSEIF … THEN … ELSE … END IF.
     private mutating func branches() throws(ClassificationError.Reason) {
         let another = lexer.mode.oracle ? Keyword.elsif : .elseif
         repeat {
@@ -167,7 +167,7 @@ extension StatementParser {
         try end(of: .if)
     }
 
-    /// CASE [value] WHEN … THEN … ELSE … END CASE
+    /// Parses CASE [value] WHEN … THEN … ELSE … END CASE.
     private mutating func caseBranches() throws(ClassificationError.Reason) {
         try advance()
         try scan(to: .when)

@@ -14,7 +14,7 @@ extension StatementParser {
         }
     }
 
-    /// OPTIMIZE, REPAIR, CHECK, CHECKSUM
+    /// Parses OPTIMIZE, REPAIR, CHECK or CHECKSUM.
     private mutating func maintain(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
         try advance()
         _ = try accept(anyOf: .local, .noWriteToBinlog)
@@ -52,7 +52,7 @@ extension StatementParser {
         }
     }
 
-    /// ONLINE, IGNORE, ALGORITHM = x, DEFINER = account, SQL SECURITY x
+    /// Consumes any of ONLINE, OFFLINE, IGNORE, ALGORITHM = x, DEFINER = account and SQL SECURITY x.
     private mutating func definitionOptions() throws(ClassificationError.Reason) {
         while true {
             if try accept(anyOf: .online, .offline, .ignore) { continue }
@@ -71,7 +71,7 @@ extension StatementParser {
         }
     }
 
-    /// name, 'name'@'host', CURRENT_USER()
+    /// Consumes `name`, `'name'@'host'` or `CURRENT_USER()`.
     private mutating func account() throws(ClassificationError.Reason) {
         if token.kind == .string { try advance() } else { _ = try name() }
         if token.kind == .userVariable {

@@ -1,4 +1,4 @@
-/// Parses declarations in bodies. A local variable shadows a system variable of the same name.
+/// Parses declarations in stored programs and compound statements. A local variable shadows a system variable of the same name.
 extension StatementParser {
     /// Parses DECLARE of variables, a condition, a cursor or a handler.
     mutating func declaration() throws(ClassificationError.Reason) {
@@ -20,7 +20,7 @@ extension StatementParser {
         try scan()
     }
 
-    /// {CONTINUE | EXIT | UNDO} HANDLER FOR conditions statement
+    /// Parses {CONTINUE | EXIT | UNDO} HANDLER FOR conditions statement.
     private mutating func handler() throws(ClassificationError.Reason) {
         try advance()
         try advance()
@@ -29,7 +29,7 @@ extension StatementParser {
         try bodyStatement()
     }
 
-    /// SQLSTATE [VALUE] '…', SQLWARNING, NOT FOUND, SQLEXCEPTION, an error number or a condition name
+    /// Consumes SQLSTATE [VALUE] '…', SQLWARNING, NOT FOUND, SQLEXCEPTION, an error number or a condition name.
     private mutating func handledCondition() throws(ClassificationError.Reason) {
         if try accept(.sqlstate) {
             _ = try accept(.value)

@@ -1,6 +1,6 @@
 /// Parses PREPARE, EXECUTE and DEALLOCATE. The embedded SQL is classified as a separate text.
 extension StatementParser {
-    /// PREPARE name FROM text
+    /// Parses PREPARE name FROM text.
     mutating func prepare() throws(ClassificationError.Reason) {
         let start = token.range.lowerBound
         try advance()
@@ -10,7 +10,7 @@ extension StatementParser {
         var statement = try dynamicStatement(from: start, after: before)
         found(.session, .prepares)
         result.classes.formUnion(statement.classes)
-        // A PREPARE in a body may not execute, so the name may still refer to the earlier statement.
+        // A PREPARE in a compound statement or stored program may be skipped, so the name may still refer to the earlier statement.
         if isInBody, let earlier = preparedHere.statement(named: name) ?? prepared.statement(named: name) {
             statement.classes.formUnion(earlier.classes)
             statement.facts.formUnion(earlier.facts)
@@ -18,7 +18,7 @@ extension StatementParser {
         try found(.init(name: name, statement: statement))
     }
 
-    /// EXECUTE name [USING values], EXECUTE IMMEDIATE text [USING values]
+    /// Parses EXECUTE name [USING values] or EXECUTE IMMEDIATE text [USING values].
     mutating func execute() throws(ClassificationError.Reason) {
         let start = token.range.lowerBound
 
@@ -40,7 +40,7 @@ extension StatementParser {
         try expectEnd()
     }
 
-    /// DEALLOCATE PREPARE name, DROP PREPARE name
+    /// Parses the rest of DEALLOCATE PREPARE name or DROP PREPARE name.
     mutating func deallocate() throws(ClassificationError.Reason) {
         try expect(.prepare)
         let name = try asciiName()
@@ -73,7 +73,7 @@ extension StatementParser {
         return classification
     }()
 
-    /// Classifies the SQL that the expression yields. The result is opaque unless the expression is a literal.
+    /// Classifies the SQL that the expression yields. Unless the expression is a literal, that SQL is unknown and gets the class `opaque`.
     private mutating func dynamicStatement(from start: Int, after before: Int) throws(ClassificationError.Reason) -> Classification {
         var ahead = self
         let binary = try ahead.binaryText()
@@ -95,7 +95,7 @@ extension StatementParser {
         let facts = result.facts
         result.facts.remove(.callsFunction)
         try scan(to: .using, orEnd: true)
-        // The server rejects a stored function here, but the node would call it when it evaluates the expression.
+        // MariaDB rejects a stored function here. The node evaluates the expression separately, which would run the function, so it refuses too.
         if result.facts.contains(.callsFunction) { throw .functionGivesText }
         result.facts.formUnion(facts)
         return Self.opaque
@@ -156,7 +156,7 @@ extension StatementParser {
         return text
     }
 
-    /// The introducers that leave the text unchanged. Others convert it: `_ucs2 x'0044…'` can spell DROP.
+    /// The character set introducers that leave a literal's bytes unchanged. Others convert them: `_ucs2 x'0044…'` can spell DROP.
     private static let introducers: Set<String> = ["n", "_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii", "_binary"]
 
     private mutating func concatenation() throws(ClassificationError.Reason) -> [UInt8]? {
@@ -170,7 +170,7 @@ extension StatementParser {
         return try accept(")") ? text : nil
     }
 
-    /// 0x…, x'…'
+    /// Consumes `0x…` or `x'…'` and returns its bytes. Returns nil for anything else.
     private mutating func hexadecimalText() throws(ClassificationError.Reason) -> [UInt8]? {
         var digits = token.range
         if token.kind == .number {

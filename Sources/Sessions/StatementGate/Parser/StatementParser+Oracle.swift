@@ -2,7 +2,7 @@
 ///
 /// Source: https://mariadb.com/kb/en/sql_modeoracle/, and the server's grammar (`sql_yacc.yy`, `%ifdef ORACLE`).
 extension StatementParser {
-    /// name := …, name.name := …, :NEW.name := …
+    /// Whether the next tokens are `name :=`, `name.name :=` or `:NEW.name :=`.
     func isAssignment() throws(ClassificationError.Reason) -> Bool {
         var ahead = self
         _ = try ahead.accept(":")
@@ -25,7 +25,7 @@ extension StatementParser {
         try expectEnd()
     }
 
-    /// Parses a procedure call without CALL, which Oracle mode allows in bodies.
+    /// Parses a procedure call without CALL, which Oracle mode allows in stored programs and compound statements.
     mutating func directCall() throws(ClassificationError.Reason) {
         guard lexer.mode.oracle, isInBody, token.isName else { throw .unknownVerb }
         try qualifiedName()

@@ -1,13 +1,12 @@
 /// Scans expressions and clauses token by token.
 extension StatementParser {
-    /// Scans to the end of the statement and records every construct that matters in any position.
+    /// Scans to the end of the statement and records the effects of function calls, variables, locking clauses and INTO targets.
     mutating func scan() throws(ClassificationError.Reason) {
         try scan { _ in false }
         try expectEnd()
     }
 
-    /// Scans to the first of the keywords outside parentheses and CASE … END. Reaching the end of the statement is an error unless `orEnd`
-    /// is set.
+    /// Scans to the first of the keywords outside parentheses and CASE … END. Throws at the end of the statement, unless `orEnd` is set.
     mutating func scan(to keywords: Keyword..., orEnd: Bool = false) throws(ClassificationError.Reason) {
         try scan { token in token.keyword.map(keywords.contains) ?? false }
         guard !atEnd || orEnd else { throw .unexpectedWord }

@@ -20,13 +20,13 @@ extension StatementParser {
             found(.session, [.unlocksTables, .implicitlyCommits])
         case .get:
             try rest(.session, .readsDiagnostics)
-            // GET DIAGNOSTICS @x = …
+            // In `GET DIAGNOSTICS @x = …`, the scan records `@x` as read, but it is assigned.
             if result.facts.contains(.readsUserVariable) { result.facts.formUnion(.assignsUserVariable) }
         default: try rest(.session)
         }
     }
 
-    /// LOCK TABLES a READ, b WRITE
+    /// Parses LOCK TABLES a READ, b WRITE.
     private mutating func lock() throws(ClassificationError.Reason) {
         try advance()
         guard try accept(anyOf: .table, .tables) else { throw .unexpectedWord }

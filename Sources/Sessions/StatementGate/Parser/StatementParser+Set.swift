@@ -11,7 +11,7 @@ extension StatementParser {
         }
     }
 
-    /// SET STATEMENT variable = value, … FOR statement
+    /// Parses SET STATEMENT variable = value, … FOR statement.
     private mutating func setStatement() throws(ClassificationError.Reason) {
         try advance()
         let (modeBefore, givenBefore) = (runMode, givenMode)
@@ -25,8 +25,7 @@ extension StatementParser {
         (runMode, givenMode) = (modeBefore, givenBefore)
     }
 
-    /// Parses a stored body again. The statement itself is parsed in the session's mode, but each later use parses the body in the SET
-    /// STATEMENT mode.
+    /// Parses a stored program again, under SET STATEMENT's sql_mode. The server uses the session's mode for the CREATE, but this mode for calls.
     private mutating func readStored(from start: StatementParser) throws(ClassificationError.Reason) {
         guard let runMode else { throw .sqlModeInSameText }
         var again = start
@@ -115,8 +114,7 @@ extension StatementParser {
         try scanToComma()
     }
 
-    /// The keywords GLOBAL, SESSION and LOCAL also apply to later names in the list. A prefix such as `@@global.` applies only to its own
-    /// name.
+    /// The keywords GLOBAL, SESSION and LOCAL also apply to later names in the list. A prefix such as `@@global.` applies only to its own name.
     private mutating func systemVariable(_ scope: inout Scope, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
         if at(.global) || at(.session) || at(.local), try following().kind != .assign {
             scope = at(.global) ? .global : .session
@@ -137,7 +135,7 @@ extension StatementParser {
             guard depth == 0 else { throw .untrackedVariable }
             result.untold.append(place)
         }
-        // This variable is global only.
+        // `event_scheduler` has no session scope.
         if name.last == "event_scheduler" { global = true }
         try assignmentSign()
         try value(of: name, global: global, endingAt: keyword)
@@ -167,15 +165,13 @@ extension StatementParser {
         }
     }
 
-    /// Returns the lowercase value if it is a single word, string or number, without consuming it. Returns nil for a local variable, which
-    /// may hold anything.
+    /// Returns the lowercase value if it is a single word, string or number. Returns nil for a local variable, whose value is unknown.
     private func literalValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> String? {
         if isLocal { return nil }
         guard token.isName || token.kind == .string || token.kind == .number, try isWholeValue(endingAt: keyword) else { return nil }
         return String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)
     }
 
-    /// Whether the value consists of the current token alone.
     private func isWholeValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> Bool {
         let next = try following()
         return next.kind == .end || next.isPunctuation(";") || next.isPunctuation(",") || (keyword != nil && next.keyword == keyword)
@@ -206,7 +202,7 @@ extension StatementParser {
         let isNumber = value?.utf8.first.map(isDigit) ?? false
         let mode = isNamed && !isNumber && value != "default" ? value.map { LexicalMode(sqlMode: $0, charset: lexer.mode.charset) } : nil
         if isForStatement { runMode = mode } else if mode != lexer.mode { result.facts.formUnion(.setsSQLMode) }
-        // In a body, a non-literal such as `SET sql_mode=@before` is assumed to restore the mode.
+        // In a stored program or compound statement, a non-literal such as `SET sql_mode=@before` is assumed to restore the earlier mode.
         if isForStatement || isInBody && mode != nil {
             givenMode = mode == nil ? Self.unknownMode : value?.uppercased().split(separator: ",").map(String.init)
         }

@@ -38,7 +38,7 @@ extension StatementParser {
         locals.removeLast(locals.count - declaredBefore)
     }
 
-    /// name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES} name] body
+    /// Parses name {BEFORE | AFTER} {INSERT | UPDATE [OF columns] | DELETE} ON table FOR EACH ROW [{FOLLOWS | PRECEDES} name] body.
     mutating func trigger() throws(ClassificationError.Reason) {
         try advance()
         try acceptExistenceClause()
@@ -65,7 +65,7 @@ extension StatementParser {
         try stored { (parser) throws(ClassificationError.Reason) in try parser.bodyStatement() }
     }
 
-    /// Parses a stored body and discards its session effects, which occur when it is called, not when it is defined.
+    /// Runs `read` on a stored program's body and discards the session effects, which occur when the program is called, not when it is defined.
     mutating func stored(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
         let before = result
         let preparedBefore = preparedHere
@@ -88,10 +88,10 @@ extension StatementParser {
     /// Parses a data type and its attributes.
     mutating func type() throws(ClassificationError.Reason) {
         try qualifiedName()
-        // `TYPE OF t.a`, `ROW TYPE OF t`
+        // An anchored type: `TYPE OF t.a` or `ROW TYPE OF t`.
         if try following().keyword == .of { try advance() }
         if try accept(.of) { try qualifiedName() }
-        // `t.a%TYPE`
+        // An anchored type in Oracle mode: `t.a%TYPE`.
         if try accept("%") { _ = try name() }
         while true {
             if token.isPunctuation("(") {
@@ -105,8 +105,8 @@ extension StatementParser {
         }
     }
 
-    /// COMMENT 'text', LANGUAGE SQL, [NOT] DETERMINISTIC, {CONTAINS | NO | READS | MODIFIES} SQL [DATA], SQL SECURITY {DEFINER | INVOKER},
-    /// AUTHID {DEFINER | CURRENT_USER}
+    /// Consumes a routine's characteristics: COMMENT 'text', LANGUAGE SQL, [NOT] DETERMINISTIC, {CONTAINS | NO | READS | MODIFIES} SQL [DATA],
+    /// SQL SECURITY {DEFINER | INVOKER}, AUTHID {DEFINER | CURRENT_USER}.
     mutating func characteristics() throws(ClassificationError.Reason) {
         while true {
             if try accept(.comment) {

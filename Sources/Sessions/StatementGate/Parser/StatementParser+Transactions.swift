@@ -30,7 +30,7 @@ extension StatementParser {
 
     mutating func foundTransaction(_ verb: TransactionVerb) {
         guard !isInBody else {
-            // The session cannot track a transaction through a body's branches, so the whole body is classified as a write.
+            // The node cannot know which branches of a compound statement run, so one with transaction control is classified as a write.
             result.classes.insert(.write)
             return found(.transaction)
         }
@@ -47,7 +47,7 @@ extension StatementParser {
         try end(with: .begin(readOnly: false))
     }
 
-    /// START TRANSACTION; START SLAVE
+    /// Parses START TRANSACTION or START SLAVE.
     private mutating func start() throws(ClassificationError.Reason) {
         try advance()
         guard try accept(.transaction) else { return try replicationThreads() }

@@ -53,7 +53,6 @@ extension StatementParser {
         }
     }
 
-    /// Parses any SHOW statement.
     private mutating func show() throws(ClassificationError.Reason) {
         try advance()
         if try accept(.count) { try scanParentheses() }
@@ -62,7 +61,7 @@ extension StatementParser {
         try rest(.read, at(.warnings) || at(.errors) ? .readsDiagnostics : [])
     }
 
-    /// WITH [RECURSIVE] name [(columns)] AS (query) [CYCLE columns RESTRICT], … statement
+    /// Parses WITH [RECURSIVE] name [(columns)] AS (query) [CYCLE columns RESTRICT], … statement.
     private mutating func with() throws(ClassificationError.Reason) {
         try advance()
         _ = try accept(.recursive)
@@ -94,7 +93,7 @@ extension StatementParser {
         }
     }
 
-    /// EXPLAIN statement, EXPLAIN FOR CONNECTION id, DESCRIBE table [column]
+    /// Parses EXPLAIN statement, EXPLAIN FOR CONNECTION id, or DESCRIBE table [column].
     private mutating func explain() throws(ClassificationError.Reason) {
         try advance()
         if at(.for) { return try rest(.read) }
@@ -111,7 +110,7 @@ extension StatementParser {
         found(.read)
     }
 
-    /// FORMAT = JSON
+    /// Consumes an optional FORMAT = name.
     private mutating func acceptFormat() throws(ClassificationError.Reason) {
         guard at(.format), try following().isPunctuation("=") else { return }
         try advance()
@@ -134,7 +133,7 @@ extension StatementParser {
         try rest(.write, at(.open) ? .opensHandler : [])
     }
 
-    /// LOAD DATA, LOAD XML, LOAD INDEX INTO CACHE
+    /// Parses LOAD DATA, LOAD XML or LOAD INDEX INTO CACHE.
     private mutating func load() throws(ClassificationError.Reason) {
         try advance()
         if at(.index) { return try rest(.serverAdministration) }

@@ -1,6 +1,6 @@
-/// Parses each statement's verb by MariaDB's grammar, and scans the remaining tokens for constructs that matter in any position.
+/// Classifies a SQL text. It parses each statement's start by MariaDB's grammar, and scans the rest for function calls, variables and the like.
 ///
-/// The parser never guesses: unexpected syntax is an error, so a text is classified only if all of its verbs were recognized.
+/// The parser never guesses: unexpected syntax is an error, so a text is classified only if every statement in it was recognized.
 struct StatementParser {
     var lexer: Lexer
     /// The current token, not yet consumed.
@@ -13,13 +13,13 @@ struct StatementParser {
     let depth: Int
     /// The number of statements that enclose the current token.
     var nesting = 0
-    /// Whether the parser is in a compound statement or body, whose statements may run in any order or not at all.
+    /// Whether the parser is in a compound statement or stored program, whose statements may run in any order or not at all.
     var isInBody = false
-    /// Whether the text names the grant table or a table in the `ddbnode` database.
+    /// Whether the text names `mysql.global_priv` or a table in the `ddbnode` database.
     var namesNodeOwnedTable = false
-    /// The lexical mode in which the server parses SQL submitted while this text runs, or nil if it is unknown.
+    /// The mode in which the server will parse this text's dynamic SQL, or nil if it is unknown. SET STATEMENT sql_mode=… changes it.
     var runMode: LexicalMode?
-    /// Whether a body is being parsed a second time, under a different sql_mode than the enclosing statement.
+    /// Whether a stored program is being parsed a second time, under the sql_mode of an enclosing SET STATEMENT.
     var isReadAgain = false
     /// The sql_mode flags that the text itself sets for its statements, or nil if the session's sql_mode applies.
     var givenMode: [String]?
@@ -61,7 +61,7 @@ struct StatementParser {
             result.statementCount = 1
             found(.read)
         }
-        // Outside queries, DO and SET, a parenthesis may start a column list, and the fact is not needed.
+        // In other statements than queries, DO and SET, `name(` may start a column list instead of a call, and `callsFunction` is not needed.
         if !hasOnlyExpressions, !result.classes.isSubset(of: Self.queries) { result.facts.subtract(.callsFunction) }
         if namesNodeOwnedTable, !result.classes.isDisjoint(with: Self.changing) { found(.breaksReplication) }
         if result.statementCount > 1 {
@@ -111,7 +111,7 @@ struct StatementParser {
         if lexer.text[token.range].lazy.map(lowercased).elementsEqual(Self.grantTable) { namesNodeOwnedTable = true }
     }
 
-    /// Each of these names is 16 or 17 bytes long.
+    /// The information_schema tables that list server variables. `updateShapeHash` relies on each name being 16 or 17 bytes long.
     private static let variableTables = ["global_variables", "session_variables", "system_variables"].map { Array($0.utf8) }
 
     private mutating func noteVariableTable() {
@@ -134,7 +134,6 @@ struct StatementParser {
 
     private static let shapePrime: UInt64 = 0x0000_0100_0000_01b3
 
-    /// The token after the current one.
     func following() throws(ClassificationError.Reason) -> Token {
         var ahead = lexer
         return try ahead.next()
@@ -198,7 +197,7 @@ struct StatementParser {
         while try accept(".") { _ = try name() }
     }
 
-    /// IF EXISTS, IF NOT EXISTS
+    /// Consumes an optional IF EXISTS or IF NOT EXISTS.
     mutating func acceptExistenceClause() throws(ClassificationError.Reason) {
         guard try accept(.if) else { return }
         _ = try accept(.not)

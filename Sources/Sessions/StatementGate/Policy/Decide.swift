@@ -4,7 +4,7 @@ package import ClusterModel
 /// - Parameters:
 ///   - result: the result of `classify`.
 ///   - session: how the session's settings differ from the server's defaults.
-///   - master: the master's `host:port`, or `-`. It is evaluated only for error messages, because every statement passes through here.
+///   - master: the master's `host:port`, or `-` if there is none. It is evaluated only for error messages, to keep the common path cheap.
 package func decide(
     _ result: Result<Classification, ClassificationError>, role: Role, options: GateOptions,
     session: @autoclosure () -> SessionOverrides = SessionOverrides(),
@@ -59,7 +59,7 @@ private let systemTableRefusal = Refusal(
 
 /// Checks the rules that depend on more than the class: sessions on a slave stay read-only, and a shared account cannot be changed.
 private func isNodeOwned(_ classification: Classification, _ role: Role, _ options: GateOptions) -> Bool {
-    // As a single statement, READ WRITE is reverted locally before anything else runs, and takes effect on the master.
+    // SET TRANSACTION READ WRITE alone is allowed: the slave undoes it locally before the next statement, and applies it on the master.
     (role == .slave && classification.facts.contains(.opensForWriting) && classification.statementCount > 1)
         || (options.sharesAccount && classification.facts.contains(.changesOwnAccount))
 }

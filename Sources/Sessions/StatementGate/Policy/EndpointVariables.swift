@@ -36,7 +36,7 @@ package struct EndpointVariables: Sendable, Equatable {
         }
     }
 
-    /// The statement with its references replaced by constants; nil if it has none. NAME_CONST keeps the name of the result column.
+    /// Returns the SQL with references such as `@@socket` replaced by the node's values, or nil if none. NAME_CONST keeps the result column's name.
     package func substituted(in sql: [UInt8], _ what: Classification) -> [UInt8]? {
         // DDL is replicated as text, so it must not contain one node's values.
         guard !what.endpointReferences.isEmpty, !what.classes.contains(.tableDefinition) else { return nil }

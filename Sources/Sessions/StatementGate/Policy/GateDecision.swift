@@ -1,6 +1,5 @@
-/// The configuration and session state that the gate's rules depend on.
+/// The configuration and session state that determine whether a statement is allowed.
 package struct GateOptions: Sendable, Hashable {
-    /// Whether a request may contain several statements.
     package var multiStatements: Bool
     /// Whether statements on the master may read or write the server's files.
     package var files: Bool
@@ -8,7 +7,7 @@ package struct GateOptions: Sendable, Hashable {
     package var clientFiles = false
     /// The session's current database is `mysql`.
     package var isInSystemDatabase = false
-    /// Whether client statements run under a shared node-owned account, which clients may not change.
+    /// Whether all clients' statements run under one database account of the node, which clients may not change.
     package var sharesAccount: Bool
     /// The server's defaults for the variables that affect DDL.
     package var values: ServerVariableDefaults
@@ -23,7 +22,7 @@ package struct GateOptions: Sendable, Hashable {
     }
 }
 
-/// The gate's verdict on a statement.
+/// The decision on where a statement runs, or that it is refused.
 package enum GateDecision: Equatable, Sendable {
     /// Run on this node, on any connection.
     case run

@@ -1,6 +1,6 @@
 package import ClusterModel
 
-/// The action of each role for each statement class. Both the routing decisions and the manual derive from this table.
+/// The action of master and slave for each statement class. Both the routing decisions and the manual derive from this table.
 package enum RuleTable {
     package enum Action: Hashable, Sendable {
         /// Runs on this node, on any connection.
@@ -85,12 +85,11 @@ package enum RuleTable {
     private static let onMaster = actions(\.onMaster)
     private static let onSlave = actions(\.onSlave)
 
-    /// Returns one column indexed by class, because every statement needs this lookup.
+    /// Returns one role's actions as an array indexed by statement class, so that the lookup for each statement is fast.
     private static func actions(_ column: KeyPath<Rule, Action>) -> [Action] {
         rules.sorted { $0.statementClass.rawValue < $1.statementClass.rawValue }.map { $0[keyPath: column] }
     }
 
-    /// Returns the action of a role for a statement class.
     package static func action(for statementClass: StatementClass, role: Role) -> Action {
         switch role {
         case .master: onMaster[statementClass.rawValue]

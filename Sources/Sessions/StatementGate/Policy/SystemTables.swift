@@ -1,6 +1,6 @@
 /// Finds DDL on the tables of the `mysql` database that hold accounts, privileges, routines and other server state.
 ///
-/// A dump of that database drops and recreates each table in turn. The gate refuses the first DROP, so a refused load has changed nothing.
+/// A dump of that database drops and recreates each table in turn. Its first DROP is refused, so loading such a dump changes nothing.
 /// Row changes stay allowed, and so does DDL on the time zone and log tables, which MariaDB's own procedures need.
 package enum SystemTables {
     package static let database: [UInt8] = Array("mysql".utf8)
@@ -9,7 +9,7 @@ package enum SystemTables {
         "columns_priv", "db", "event", "func", "global_priv", "plugin", "proc", "procs_priv", "proxies_priv", "roles_mapping", "servers",
         "tables_priv", "transaction_registry", "user",
     ]
-    /// Administrators truncate these, so only DROP is refused.
+    /// Administrators may need to truncate the statistics tables, so only DROP is refused for them.
     private static let statistics: Set<String> = ["column_stats", "index_stats", "table_stats", "innodb_index_stats", "innodb_table_stats"]
 
     /// - Parameter current: the database that a USE in the text selected, or nil if the session's database still applies.

@@ -1,4 +1,4 @@
-/// The gate's rules for system variables. All names are lowercase.
+/// The rules for setting system variables. All names are lowercase.
 package enum SystemVariable {
     static let scopes: Set<String> = ["global", "session", "local"]
 
@@ -15,7 +15,7 @@ package enum SystemVariable {
         "read_only", "server_id",
         "server_uuid", "skip_parallel_replication", "skip_replication", "slow_query_log_file", "sql_log_bin", "sql_slave_skip_counter", "sync_binlog",
         "sync_master_info", "tmpdir", "transaction_read_only", "tx_read_only",
-        // The server sees only the node's connections, so these would not apply to clients as intended. See `tls.clients`.
+        // The database sees only the node's connections, so these two variables would not apply to clients. See `tls.clients`.
         "proxy_protocol_networks", "require_secure_transport",
     ]
 
@@ -24,7 +24,7 @@ package enum SystemVariable {
         "sync_relay_log", "wsrep_",
     ]
 
-    /// The two names of a session's transaction access mode. A client may set its own, as with `SET SESSION TRANSACTION`.
+    /// The two names of the variable that makes transactions read-only. A client may set it for its session, as with `SET SESSION TRANSACTION`.
     static let accessModes: Set<String> = ["transaction_read_only", "tx_read_only"]
 
     /// Whether the value enables a Boolean variable such as autocommit. A non-literal counts as off, which is the safe assumption.

@@ -1,11 +1,10 @@
 /// A client's `SET session_track_…`, which selects the session state changes that the server reports.
 ///
-/// The node needs every report, so its connections always track everything. The statement is rewritten to the node's values, and the
-/// client's choice is applied when responses are written.
+/// The node needs every report, so its database connections always track everything. The client's SET is rewritten to keep the node's values, and
+/// the node filters the reports by the client's choice when it writes replies.
 package struct TrackingSettings: Sendable, Equatable {
     package enum Variables: Sendable, Equatable {
         case all
-        /// The server's default list.
         case usual
         case named(Set<String>)
     }
@@ -22,7 +21,7 @@ package struct TrackingSettings: Sendable, Equatable {
     /// MariaDB 11.8 reports all variables that share their storage under the name that was registered first. `last_gtid` shares with
     /// `last_insert_id` and `timestamp`, and `unique_checks` with `autocommit` and the other option bits.
     package static let trackedVariables = "'last_gtid,unique_checks,*'"
-    /// Returns the variables that the text mentions, the node depends on, and the server therefore may not report.
+    /// Returns the variables in the text whose changes the node needs to know, but which the server's session tracking may not report.
     package static func untrackedVariables(in sql: [UInt8]) -> [String] {
         let text = sql.map(lowercased)
         return ["insert_id", "sql_auto_is_null"].filter { text.contains(Array($0.utf8)) }
@@ -57,7 +56,7 @@ package struct TrackingSettings: Sendable, Equatable {
             if Self.isAssignment(token) { isValue = true }
             guard token.isName, !isValue else { continue }
             let name = String(decoding: text[token.range].map(lowercased), as: UTF8.self)
-            // A client may not set these globally or for a single statement.
+            // A client may not set tracking variables globally or for a single statement.
             if name == "global" || name == "statement" { return false }
             guard let own = Self.own[name], try Self.isAssignment(lexer.next()) else { continue }
             let start = lexer.position
