@@ -4,7 +4,6 @@ import Synchronization
 
 /// The last known position that this node's database has applied, and the waiters for later positions. All loops share it.
 package final class AppliedPosition: Sendable {
-    /// A handle for cancelling a wait.
     package final class Wait {
         fileprivate let number: UInt64
         fileprivate let loop: EventLoop
@@ -26,7 +25,7 @@ package final class AppliedPosition: Sendable {
     private struct State {
         var value = Position.start
         var limit: Position?
-        /// The smaller of the limit and the database's position at the last poll.
+        /// The smaller of the quorum limit and the database's position at the last poll.
         var released = Position.start
         var term = 0
         var waiters: [Waiter] = []
@@ -55,13 +54,13 @@ package final class AppliedPosition: Sendable {
 
     package var value: Position { state.withLock(\.value) }
 
-    /// The position that a quorum holds. Later commits are in the binlog, but still wait. Nil if commits wait for no other node.
+    /// The last position that a quorum has stored. Later commits are in the binlog but not yet complete. Nil if commits wait for no other node.
     package var limit: Position? {
         get { state.withLock(\.limit) }
         set { state.withLock { $0.limit = newValue } }
     }
 
-    /// Sets the limit to the current position, and returns it.
+    /// Sets `quorumLimit` to the current position, and returns that position.
     package func beginLimit() -> Position {
         state.withLock { state in
             state.limit = state.value
@@ -81,7 +80,7 @@ package final class AppliedPosition: Sendable {
     package func advanced(to position: Position) {
         let reached = state.withLock { state -> [Waiter] in
             guard let limit = state.limit else { return state.show(position) }
-            // A released commit takes a moment to become visible, so it counts as applied one poll later.
+            // A commit that the quorum has released takes a moment to become visible, so it counts as applied one poll later.
             let reached = state.show(state.released)
             state.released = min(position, limit)
             return reached
@@ -89,7 +88,7 @@ package final class AppliedPosition: Sendable {
         for waiter in reached { waiter.reached.call() }
     }
 
-    /// Resets the position and begins a new term, because the database may restart at an earlier position.
+    /// Resets the position and begins a new generation, because the database may restart at an earlier position.
     package func startOver() {
         state.withLock {
             ($0.value, $0.released, $0.limit, $0.commits) = (.start, .start, nil, [])
@@ -97,8 +96,8 @@ package final class AppliedPosition: Sendable {
         }
     }
 
-    /// Records a commit that the database acknowledged to a client. It is ignored unless `term`, in which the write was sent, is still
-    /// current.
+    /// Records a commit that the database acknowledged to a client.
+    /// - Parameter term: the `generation` in which the write was sent. The commit is ignored if the generation has changed since.
     package func committed(_ position: Position, term: Int, nowMs: Int) {
         let reached = state.withLock { state -> [Waiter] in
             guard state.term == term else { return [] }

@@ -28,7 +28,6 @@ import TLS
     package struct ServerStart: Equatable {
         package var role: Role
         package var serverID: UInt32
-        /// Whether crash recovery rolls back the commits that were waiting for a quorum.
         package var rollsBack = false
 
         package init(role: Role, serverID: UInt32, rollsBack: Bool = false) {
@@ -41,8 +40,7 @@ import TLS
     private static let externalRetryMs = 1000
     private static let patienceMs = 1500
     private static let slowStartLogIntervalMs = 5000
-    /// The connections reserved on a private server: a binlog reader for each of 256 links, the node's own, and those that are still
-    /// closing.
+    /// The connections reserved on a private server: up to 256 binlog readers for other nodes, the node's own connections, and those still closing.
     private static let ownConnections = 384
     /// Each client loop has one connection for lookups and one for killing statements.
     private static let ownConnectionsOfLoop = 2
@@ -81,7 +79,6 @@ import TLS
     package private(set) var endpoint: DatabaseEndpoint?
     /// The `max_connections` that the private server was started with.
     package private(set) var connectionsMax = 0
-    /// The accounts that the private server created at its start.
     private var madeAccounts: [ServerAccount] = []
     private let log: NodeLog
 
@@ -120,7 +117,7 @@ import TLS
         options.program = settings.database.program
         options.installProgram = settings.database.installProgram
         options.extra = settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
-        // This follows the operator's options, so that it overrides them.
+        // This option comes after the operator's options, so that it overrides them.
         options.extra.append(ServerSetting(name: "init-slave", value: SessionVariables.forAppliers))
         let loops = settings.clientLoops(cores: Int(ddb_core_count()))
         options.connectionsMax = settings.pool.connectionsMax + Self.ownConnections + Self.ownConnectionsOfLoop * loops
@@ -166,7 +163,7 @@ import TLS
         server.stop(killing: killing)
     }
 
-    /// Disables the automatic restart of the running server. See `halt`.
+    /// Disables the automatic restart of the running server. See `PrivateServer.disableRestart()`.
     package func neverRestart() { server?.neverRestart() }
 
     /// Whether the server accepts PROXY headers, and so matches accounts by the client's address. Otherwise it sees the node's address.
@@ -215,7 +212,7 @@ import TLS
     }
 
     package var administratorLogin: DatabaseAccount { administratorAccount }
-    /// The account that runs statements which the gate has classified as a single account management statement.
+    /// The account that runs a client's account management statement, such as GRANT, after the statement gate has classified it.
     package var grantingLogin: DatabaseAccount { grantingAccount }
 
     // MARK: Private

@@ -10,9 +10,9 @@ package import NodeConfig
     /// Nil on a witness, and before the node has a role.
     package var server: DatabaseServer?
     package let isPrivate: Bool
-    /// The connection for administration, some of which is slow.
+    /// The connection for administration statements, some of which are slow.
     package let control: ControlConnection
-    /// The connection that polls the applied position. Clients wait for it, so nothing slow uses it.
+    /// The connection that polls the applied position. Clients wait for its results, so no slow statement may use it.
     package let positions: ControlConnection
     package let probe: DatabaseProbe
     package let applied = AppliedPosition()
@@ -60,7 +60,7 @@ package import NodeConfig
         package let unmet: [(setting: RequiredSettings.Setting, found: String?)]
         /// The number of connections that the server has refused because of `max_connections`.
         package let refusedConnections: Int
-        /// `gtid_binlog_state`
+        /// The value of `gtid_binlog_state`.
         package let binlogState: String
     }
 
@@ -80,7 +80,7 @@ package import NodeConfig
 
     package func correct(_ setting: RequiredSettings.Setting, done: @escaping Done<Void>) { control.queries([setting.statement], done: done) }
 
-    /// Configures a server that was started as a master's, or that has been one before.
+    /// Configures a server as the master. The server must have been started for a master, or have served as one before.
     package func configureAsMaster(serverID: UInt32, done: @escaping Done<Void>) {
         // A private server may have been started with a slave's settings.
         let durability = isPrivate ? RequiredSettings.durability(isMaster: true).map(\.statement) : []
@@ -88,19 +88,19 @@ package import NodeConfig
     }
 
     package func configureAsSlave(serverID: UInt32, done: @escaping Done<Void>) {
-        // Semi-sync was enabled for the recovery that rolls back writes. It is not wanted when replicating from the journal.
+        // Semi-sync was enabled only so that crash recovery would roll back waiting commits. Replication from the journal must not use it.
         let semiSync = isPrivate ? ["SET GLOBAL rpl_semi_sync_slave_enabled=OFF"] : []
         control.queries(["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(serverID)"] + semiSync, done: done)
     }
 
-    /// - Parameter endsRootSessions: a session keeps its initial server ID, so one that root opened earlier would log under the old ID.
+    /// - Parameter endsRootSessions: kills root's sessions on a private server. They would otherwise keep logging under the old server ID.
     package func setServerID(_ id: UInt32, endsRootSessions: Bool = false, done: @escaping Done<Void>) {
         control.queries(["SET GLOBAL server_id=\(id)"] + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root"] : []), done: done)
     }
 
     package func enableWrites(done: @escaping Done<Void>) { control.queries(["SET GLOBAL read_only=0"], done: done) }
 
-    /// Makes commits wait for the node's acknowledgement, or stops that.
+    /// Sets whether commits wait for the node's acknowledgement.
     package func setSemiSync(_ isEnabled: Bool, done: @escaping Done<Void> = { _ in }) {
         control.queries(RequiredSettings.semiSync(isEnabled: isEnabled).map(\.statement), done: done)
     }
@@ -110,13 +110,12 @@ package import NodeConfig
 
 /// The GTID positions of a server.
 package struct DatabasePositions {
-    /// The end of its binlog.
     package let binlog: Position
-    /// The last transaction that it applied as a replica.
+    /// The last transaction that the server applied as a replica.
     package let slave: Position
     /// The last logged transaction of every server that ever wrote to the log.
     package let lastByWriter: [GTID]
-    /// Whether it has logged anything, and whether it has applied anything as a replica, in any replication domain.
+    /// Whether the server has logged anything, and whether it has applied anything as a replica, in any replication domain.
     package let hasLogged: Bool, hasReplicated: Bool
 
     fileprivate init(_ found: SmallResult) {

@@ -3,10 +3,10 @@ import DataDirectory
 package import EventLoop
 package import MariaDBConnector
 
-/// Records whether the database was empty when its log began.
+/// Records whether the database was empty when its binlog began.
 ///
-/// Only then does a replay of the log rebuild the database. Otherwise the earlier data is a base that an empty slave must receive by
-/// snapshot. A database without the record, such as an adopted one or one of release 0.1.0, counts as having a base.
+/// Only then can a replay of the binlog rebuild the database. Otherwise the earlier data, called the base, must reach an empty slave by snapshot.
+/// A database without this record, such as an adopted one or one of release 0.1.0, counts as having a base.
 @LoopActor package struct LogOrigin {
     /// The contents of a database before its first logged transaction.
     package enum Contents {
@@ -20,7 +20,7 @@ package import MariaDBConnector
 
     private let control: ControlConnection
     private let isPrivate: Bool
-    /// A private database has the file among its own, so that replacing its files removes the record.
+    /// For a private database, the record is stored among the database's files, so that replacing those files removes it.
     private let path: String
 
     init(_ control: ControlConnection, directory: String, isPrivate: Bool) {
@@ -28,10 +28,9 @@ package import MariaDBConnector
         path = directory + (isPrivate ? "/mariadb/ddbnode.log-origin" : "/external.log-origin")
     }
 
-    /// Whether the log holds everything that the database has.
     package var isComplete: Bool { (try? TextFile.read(path)) == "empty\n" }
 
-    /// Stores the finding durably.
+    /// Durably records whether the database was empty before its first logged transaction.
     package func record(_ contents: Contents) throws {
         if isComplete != (contents == .nothing) { try TextFile.replace(path, with: contents == .nothing ? "empty\n" : "base\n") }
     }
@@ -53,8 +52,8 @@ package import MariaDBConnector
         }
     }
 
-    /// Logs one transaction that changes no data. It gives the base a position of this cluster, which a snapshot needs and by which
-    /// elections compare logs.
+    /// Logs one transaction that changes no data, so that the data from before the binlog began has a position in this cluster.
+    /// A snapshot needs that position, and elections compare logs by it.
     package func markBase(serverID: UInt32, _ done: @escaping @LoopActor (Result<Void, DatabaseError>) -> Void) {
         // An adopted database may have been a replica, and its old position would be mistaken for one in this cluster's log.
         let forgetSource = isPrivate ? ["RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos=@@GLOBAL.gtid_binlog_pos"] : []

@@ -17,7 +17,7 @@ enum NodeAccounts {
     /// The privileges for clients' statements. A grant on a specific database overrides the `%` pattern.
     ///
     /// These are withheld: RELOAD, which allows RESET MASTER; SET USER, which lets a routine run as any account; CREATE USER; GRANT OPTION;
-    /// CONNECTION ADMIN, which is not needed to kill the same account's connections; and writes to `mysql`, which could grant all of them.
+    /// CONNECTION ADMIN, which is not needed to kill the same account's connections; and writes to `mysql`, which could grant any privilege.
     private static let clients = [
         "PROCESS, SHOW DATABASES, BINLOG MONITOR, SLAVE MONITOR, REPLICATION SLAVE ON *.*",
         """

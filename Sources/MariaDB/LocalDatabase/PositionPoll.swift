@@ -15,16 +15,14 @@ import MariaDBConnector
     private var timer: TimerID?
     private var isAsking = false
     private var isStopped = true
-    /// Whether the next poll is scheduled at the idle interval.
     private var isResting = false
 
     /// Returns the position that the database should reach, if known. Polling is frequent until it does.
     package var goal: @LoopActor () -> Position = { .start }
 
-    /// Called when the position advances.
     package var moved: (@LoopActor () -> Void)?
 
-    /// A master polls the end of its binlog, and a slave what it has applied.
+    /// On a master, polls the end of the binlog. On a slave, polls the last applied transaction.
     package init(_ database: LocalDatabase, as role: Role, idleMs: Int) {
         (loop, control, applied, self.idleMs) = (database.loop, database.positions, database.applied, idleMs)
         sql = role == .master ? "SELECT @@GLOBAL.gtid_binlog_pos" : "SELECT @@GLOBAL.gtid_slave_pos"
@@ -46,14 +44,13 @@ import MariaDBConnector
         timer = nil
     }
 
-    /// Polls now instead of at the next interval.
     private func hurry() {
         guard !isStopped, !isAsking else { return }
         loop.cancel(timer)
         ask()
     }
 
-    /// Call this when `goal` has advanced.
+    /// Call this when `targetPosition` has advanced, so that polling becomes frequent again.
     package func goalMoved() {
         guard isResting, !isAsking, !isStopped else { return }
         loop.cancel(timer)

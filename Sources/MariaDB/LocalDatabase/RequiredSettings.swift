@@ -4,13 +4,13 @@ import StatementGate
 
 /// The one table of server settings that the cluster depends on.
 ///
-/// A private server is started with them, an external server is checked against them, and `DatabaseWatch` corrects them while it runs.
+/// A private server is started with them, and an external server is checked against them. `DatabaseWatch` corrects them on a running server.
 package struct RequiredSettings: Equatable {
     package var isMaster: Bool
     package var serverID: UInt32 = 0
-    /// Whether commits wait for the node. Nil while that is being changed.
+    /// Whether commits wait for the node's semi-sync acknowledgement. Nil while that setting is being changed.
     package var holdsCommits: Bool?
-    /// Whether the node starts the server itself, so that all of its settings are the node's.
+    /// Whether the node starts the server itself, and so controls all of its settings.
     package var isPrivate: Bool
     /// The number of connections that the node and its pool may need.
     package var connectionsMin = 0
@@ -28,7 +28,6 @@ package struct RequiredSettings: Equatable {
         static let start = Enforcement(rawValue: 1)
         /// The node refuses an external server without the setting.
         static let check = Enforcement(rawValue: 2)
-        /// The node corrects the setting while the server runs.
         static let watch = Enforcement(rawValue: 4)
         static let always: Enforcement = [.start, .check, .watch]
     }
@@ -76,7 +75,7 @@ package struct RequiredSettings: Equatable {
         var option: ServerSetting { ServerSetting(name: variable, value: optionValue ?? wanted) }
         package var statement: String { "SET GLOBAL \(variable)=\(!wanted.isEmpty && wanted.allSatisfy(\.isNumber) ? wanted : "'\(wanted)'")" }
 
-        /// Whether a change of it disturbs the binlog reader that commits wait for.
+        /// Whether changing this setting disturbs the binlog reader whose acknowledgements commits wait for.
         package var affectsCommitGate: Bool { variable.hasPrefix("rpl_semi_sync_") || variable == "binlog_checksum" }
 
         package func mismatch(found: String?) -> String {
@@ -86,7 +85,7 @@ package struct RequiredSettings: Equatable {
 
     // MARK: The table
 
-    /// The order is that of correction: semi-sync is enabled only after it has been configured.
+    /// Settings are corrected in this order, so that semi-sync is enabled only after it has been configured.
     private var table: [Setting] {
         let ifPrivate: Enforcement = isPrivate ? .watch : []
         let general: [Setting] = [

@@ -25,7 +25,7 @@ extension MariaDBConnection {
         }
     }
 
-    /// Transfers the channel to the handler of another protocol. This connection can run no statements afterwards.
+    /// Transfers the channel to another handler, such as a binlog reader. This connection can run no statements afterwards.
     func handOver(to handler: any ChannelHandler) -> Channel {
         precondition(isIdle, "a connection is handed over between statements")
         channel.handOver(to: handler)

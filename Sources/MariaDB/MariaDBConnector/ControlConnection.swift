@@ -45,7 +45,6 @@ package final class ControlConnection {
         next()
     }
 
-    /// Runs the statements in order and stops at the first failure.
     package func queries(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) { run(statements[...], done) }
 
     private func run(_ statements: ArraySlice<String>, _ done: @escaping (Result<Void, DatabaseError>) -> Void) {

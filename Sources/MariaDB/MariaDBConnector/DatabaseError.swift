@@ -35,13 +35,13 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     static let encrypted = DatabaseError(
         CR_SSL_CONNECTION_ERROR, "the server requires TLS, which this connection does not support; allow the account to log in without TLS")
 
-    /// ER_STMT_HAS_NO_OPEN_CURSOR
+    /// The server's ER_STMT_HAS_NO_OPEN_CURSOR.
     package static func noCursor(_ statement: UInt32) -> DatabaseError { DatabaseError(1421, "The statement (\(statement)) has no open cursor.") }
 
-    /// ER_NET_READ_ERROR, which implies nothing about the database's health.
+    /// Uses the code ER_NET_READ_ERROR, so that the failure is not taken to mean that the database is down.
     static let clientGone = DatabaseError(1158, "the client did not complete its login")
 
-    /// ER_CONNECTION_KILLED
+    /// Uses the code ER_CONNECTION_KILLED.
     static let cannotRepeatLogin = DatabaseError(1927, "this account's login can't be repeated by the node; connect again")
 
     static func unknownHost(_ why: String) -> DatabaseError { DatabaseError(CR_UNKNOWN_HOST, "the database's host: \(why)") }
@@ -61,7 +61,7 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     /// Whether the account is valid but has reached its own connection limit (ER_TOO_MANY_USER_CONNECTIONS, ER_USER_LIMIT_REACHED).
     package var isAccountLimit: Bool { number == 1203 || number == 1226 }
 
-    /// Whether the cause is the server and not the account: it is unreachable, has too many connections (1040) or is shutting down (1053).
+    /// Whether the server, not the account, is the cause: the server is unreachable, has too many connections (1040) or is shutting down (1053).
     ///
     /// TLS errors are excluded because a failure for one account says nothing about the others.
     var isUnreachable: Bool { (2000..<3000).contains(number) && number != CR_SSL_CONNECTION_ERROR || number == 1040 || number == 1053 || wasKilled }
@@ -74,7 +74,7 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
 }
 
 extension DatabaseError {
-    /// ER_CRASHED_ON_USAGE
+    /// MariaDB's ER_CRASHED_ON_USAGE.
     package static let crashedTable: UInt32 = 1194
 
     /// The errors of the server and its engines for a table whose files are missing, marked as crashed, or corrupt.

@@ -13,7 +13,7 @@ package struct DatabaseAccount: Hashable, Sendable {
     /// The client's address, for accounts that are restricted by host. Nil for a client on this machine.
     package var host: String?
     package internal(set) var options: LoginOptions
-    /// For an account that requires TLS, the parameters that the client negotiated with the node and the server must see. Otherwise nil.
+    /// The TLS parameters that the client negotiated with the node, which the node repeats to the server. Nil unless the account requires TLS.
     package var agreement: NegotiatedTLS?
 
     package init(user: String, password: String, host: String? = nil, options: LoginOptions = LoginOptions()) {
@@ -38,7 +38,7 @@ package struct DatabaseAccount: Hashable, Sendable {
         return account
     }
 
-    /// The account without its login options, which is the key for per-account connection counts.
+    /// The key under which the pool counts this account's connections.
     var owner: DatabaseAccount { options.isAllDefaults ? self : with(LoginOptions()) }
 }
 
@@ -80,7 +80,7 @@ package struct DatabaseTarget: Sendable {
         return Array("PROXY TCP\(isIPv6 ? 6 : 4) \(host) \(isIPv6 ? "::1" : "127.0.0.1") 1 3306\r\n".utf8)
     }
 
-    /// `setup`, followed by the statements that the account's login options require.
+    /// `setupStatements`, followed by the statements that the account's login options require.
     var fullSetup: [String] { setup + account.options.setup }
 
     package init(

@@ -10,6 +10,6 @@ extension MariaDBConnection {
         bytes.withUnsafeBytes { bytes in channel.write { PacketWriter.frame(bytes, sequence: &fileSequence, into: &$0) } }
     }
 
-    /// Whether the send buffer is full. `onSendBufferDrained` is called when there is room again.
+    /// `onSendBufferDrained` is called when there is room again.
     package var isFull: Bool { channel.isFull }
 }

@@ -24,7 +24,7 @@ package final class MariaDBConnection: ChannelHandler {
     var relayed: RelayedAnswer?
     /// Whether the account's password has expired and must be changed before any other statement.
     package internal(set) var isExpired = false
-    /// See `VerifiedLogin`.
+    /// See `VerifiedLogin.requiresOnlyPassword`.
     var isByPasswordAlone = false
     let channel: Channel
     private var packets = PacketReader(payloadBytesMax: StatementReply.payloadBytesMax)
@@ -49,7 +49,7 @@ package final class MariaDBConnection: ChannelHandler {
     package let serverVersion: String
     /// The `sql_mode` that the server last reported through session tracking.
     package private(set) var sqlMode: String?
-    /// The other session variables that the setup tracks, once they have been set.
+    /// The values of the tracked session variables other than `sql_mode`. A variable is missing until it has been set or read.
     package private(set) var variables: [String: String] = [:]
     package private(set) var database: [UInt8]?
     /// The session that ran the last statement, whose diagnostics the connection still holds.
@@ -66,7 +66,7 @@ package final class MariaDBConnection: ChannelHandler {
     package var insertID: UInt64 = 0
     /// Whether `insertID` is known to equal the connection's `LAST_INSERT_ID()`, regardless of its owner.
     package var isInsertIDCertain = true
-    /// Whether the connection is reserved for its last user. Other sessions get other connections while the pool has free slots.
+    /// Whether the connection is reserved for the session that used it last. Other sessions get other connections while the pool has free slots.
     package var isReserved = false
     /// Whether a statement left warnings or an error. `SHOW WARNINGS` returns them to any session until a statement uses a table.
     package var hasDiagnostics = false
@@ -75,11 +75,11 @@ package final class MariaDBConnection: ChannelHandler {
     /// The open transaction, if a client assigned it an ID.
     package var transaction: IdentifiedTransaction?
 
-    /// A credential that both the server and the client can derive from a password that the node does not know.
+    /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password, which the node does not know.
     package var verifiedCredential: [UInt8]?
     /// The pool's privilege generation at the time the connection was opened.
     var privilegeGeneration: UInt64 = 0
-    /// Called once if the connection is lost while no statement is running.
+    /// Called at most once.
     package var lostWhileIdle: (() -> Void)?
 
     init(_ loop: EventLoop, _ target: DatabaseTarget, _ login: AuthenticatedSocket) throws(SystemError) {
@@ -97,7 +97,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// True until either side closes the connection.
     package var isOpen: Bool { channel.isOpen }
     package var isIdle: Bool { isOpen && inFlight == 0 }
-    /// The number of unanswered requests.
+    /// The number of requests that the server has not answered yet.
     package var inFlight: Int { requests.count - answered }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }
     package var autocommit: Bool { isOpen && status.contains(.autocommit) }
@@ -115,7 +115,7 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Updates `variables` with the values of session variables whose changes the server may not report.
+    /// Queries the named session variables, whose changes the server may not report, and stores their values in `sessionVariables`.
     package func read(variables names: [String], done: @escaping () -> Void) {
         let rows = names.map { "CONCAT(@@SESSION.\($0))" }.joined(separator: ", ")
         query("SELECT \(rows) LIMIT 1") { [self] result in
@@ -137,7 +137,7 @@ package final class MariaDBConnection: ChannelHandler {
         isMixed = false
         let first = OnceCallback(done)
         send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.heard($0) } })
-        // A reset leaves FOUND_ROWS() as it was.
+        // This query clears FOUND_ROWS(), which a reset leaves unchanged.
         query("SELECT 1 LIMIT 0") { if case .failure = $0 { first.heard($0) } }
         let setup = target.fullSetup
         for statement in setup.dropLast() { query(statement) { if case .failure = $0 { first.heard($0) } } }
@@ -166,7 +166,7 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Called once when the send buffer has room again. See `isFull`.
+    /// Called once when the send buffer has room again. See `isSendBufferFull`.
     package var onSendBufferDrained: (() -> Void)?
 
     /// Prepares the parser for the reply to the oldest request in flight.
@@ -188,7 +188,7 @@ package final class MariaDBConnection: ChannelHandler {
         execute(sql, CollectedRows(done))
     }
 
-    /// Returns the active sink and the other sinks queued behind it. The replies for those others go to a `replacement` instead.
+    /// Returns the sink of the running request and the other sinks queued behind it. The queued sinks' replies go to a `replacement` instead.
     func redirectQueuedReplies(_ replacement: () -> any ResultSink<DatabaseError>) -> (
         first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
     ) {
@@ -273,7 +273,7 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func ended(_ end: StatementEnd, _ sink: any ResultSink<DatabaseError>) {
         status = end.status
-        // Calling a routine of another database is reported as a change to the current schema, which hides any other change that it made.
+        // After a call to another database's routine, the server reports a change to the same schema. That report hides any other state change.
         let isAmbiguous = end.session.schema.map { $0 == database ?? [] } ?? false
         if isAmbiguous { isTainted = true }
         if end.status.contains(.sessionChanged) { applySessionChange(end.session) }
@@ -294,7 +294,6 @@ package final class MariaDBConnection: ChannelHandler {
             ))
     }
 
-    /// Advances to the next request after a reply is complete.
     private func finishRequest() {
         answered += 1
         expect()

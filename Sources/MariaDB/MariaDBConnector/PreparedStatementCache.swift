@@ -10,14 +10,14 @@ final class ServerPreparedStatement {
     /// The cached column metadata. The server resends it only when it changes.
     var columns: [ColumnDefinition] = []
     var failure: DatabaseError?
-    /// Whether the statement has an open cursor.
     var hasCursor = false
     let key: PreparedStatementCache.Key
 
     init(_ key: PreparedStatementCache.Key) { self.key = key }
 }
 
-/// A connection's LRU cache of prepared statements, keyed by everything that affects their meaning. Sessions often prepare the same text.
+/// A connection's LRU cache of prepared statements, which saves work because sessions often prepare the same text.
+/// The key holds everything that affects a statement's meaning.
 struct PreparedStatementCache {
     struct Key: Hashable {
         let sql: [UInt8]

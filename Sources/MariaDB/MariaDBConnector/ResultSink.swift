@@ -14,7 +14,7 @@ package struct ResultRow {
     package func forEachField(_ body: (UnsafeRawBufferPointer?) -> Void) { RowFields.forEach(payload, body) }
 }
 
-/// Receives the reply to a statement. The same protocol carries it from the database connection to the client's front end.
+/// Receives the reply to a statement. Every stage from the database connection to the client's front end implements this protocol.
 package protocol ResultSink<Failure>: AnyObject {
     associatedtype Failure: Error
 

@@ -8,7 +8,7 @@ package struct SmallResult: Sendable {
     package var rows: [[String?]] = []
     fileprivate var types: [UInt8] = []
 
-    /// The first field of the first row.
+    /// The first field of the first row, or nil if it is NULL or there are no rows.
     package var first: String? { rows.first?.first.flatMap { $0 } }
 
     /// The named field of the first row.
@@ -17,7 +17,7 @@ package struct SmallResult: Sendable {
         return row[index]
     }
 
-    /// MYSQL_TYPE_TINY to MYSQL_TYPE_DOUBLE, LONGLONG, INT24, NEWDECIMAL
+    /// The type codes MYSQL_TYPE_TINY to MYSQL_TYPE_DOUBLE, LONGLONG, INT24 and NEWDECIMAL.
     private static let numbers: Set<UInt8> = [1, 2, 3, 4, 5, 8, 9, 246]
 
     /// Returns a field of the first row as an SQL literal. Numbers stay unquoted.
@@ -27,12 +27,12 @@ package struct SmallResult: Sendable {
     }
 }
 
-/// Collects a result set in memory, keeping the last one if there are several. Exceeding the size limit is an error and never truncates.
+/// Collects a result set in memory, keeping the last one if there are several. A result over the size limit fails instead of being truncated.
 final class CollectedRows: ResultSink {
     /// Each row counts as its payload size plus `rowOverheadBytes`.
     static let bytesMax = 128 << 20
     private static let rowOverheadBytes = 64
-    /// ER_OUT_OF_RESOURCES
+    /// Uses the code ER_OUT_OF_RESOURCES.
     private static let tooLarge = DatabaseError(
         number: 1041, state: "HY000", message: Array("the result of one of the node's own queries is larger than \(bytesMax >> 20) MiB".utf8))
 

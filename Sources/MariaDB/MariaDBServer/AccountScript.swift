@@ -11,7 +11,7 @@ package enum AccountScript {
             "SET SESSION sql_log_bin = 0;",
             // The script must behave the same under any server sql_mode.
             "SET SESSION sql_mode = NO_ENGINE_SUBSTITUTION, autocommit = 1;",
-            // The system's root user keeps root access. Remove root's password, its other hosts and the anonymous users.
+            // Only the system's root user may log in as root. Remove root's password, root's other hosts and the anonymous users.
             "ALTER USER IF EXISTS 'root'@'localhost' IDENTIFIED VIA unix_socket;",
             // Avoid DELETE with FLUSH PRIVILEGES here, because errors in the statements after it are not logged.
             "DROP USER IF EXISTS ''@'localhost', ''@'%', 'root'@'127.0.0.1', 'root'@'::1', 'root'@'%';",
@@ -29,8 +29,8 @@ package enum AccountScript {
                 account.privileges.allSatisfy(ServerPaths.isSafeSingleLine)
             else { throw .unwritable(what: "the name, password or a privilege of the account \"\(account.name)\"") }
             let user = "\(Quoting.text(account.name))@'localhost'"
-            // Any account can replicate a change of its own password. That changes only the first of the two methods, so the node can still
-            // log in.
+            // The password is given as two authentication methods.
+            // A replicated password change replaces only the first, so the node can still log in.
             let password = "mysql_native_password USING PASSWORD(\(Quoting.text(account.password)))"
             // The server's max_user_connections and default_password_lifetime should apply only to application accounts.
             let limits = "WITH MAX_USER_CONNECTIONS \(Int32.max) PASSWORD EXPIRE NEVER"

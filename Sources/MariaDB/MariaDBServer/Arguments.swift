@@ -12,7 +12,6 @@ enum Arguments {
         return ["--no-defaults"] + tunable(options) + options.extra.flatMap(\.arguments) + owned(options, paths) + asRoot()
     }
 
-    /// The options that an operator cannot override.
     static func owned(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
         pathsAndAccess(paths) + replicated(options) + encrypted(options, paths)
     }
@@ -30,7 +29,7 @@ enum Arguments {
         ] + extra.filter(\.affectsFileFormat).flatMap(\.arguments) + asRoot()
     }
 
-    /// The defaults for the character set and the collation. mariadbd refuses a pair that does not match, so each follows the operator's other one.
+    /// The default character set and collation. mariadbd refuses a mismatched pair, so if the operator sets only one, the default adapts to it.
     static func characterSetDefaults(for extra: [ServerSetting]) -> [String] {
         let collation = extra.last { $0.plainName == "collation_server" }?.value.lowercased()
         let ofCollation = collation.map { String($0.prefix { $0 != "_" }) }.flatMap { $0 == "uca1400" ? nil : $0 }
@@ -38,7 +37,6 @@ enum Arguments {
         return ["--character-set-server=\(characterSet)"] + (characterSet == "utf8mb4" ? ["--collation-server=utf8mb4_general_ci"] : [])
     }
 
-    /// The defaults that an operator can override.
     private static func tunable(_ options: PrivateServerOptions) -> [String] {
         characterSetDefaults(for: options.extra) + [
             "--default-storage-engine=InnoDB",
@@ -58,12 +56,12 @@ enum Arguments {
             "--datadir=\(paths.data)", "--tmpdir=\(paths.temporary)", "--socket=\(paths.socket)", "--pid-file=\(paths.pid)",
             "--init-file=\(paths.accounts)",
             "--secure-file-priv=\(paths.files)", "--skip-log-error", "--skip-networking", "--skip-grant-tables=0",
-            // The node's SQL policy decides which files statements may read: only those that the client's driver sends.
+            // The node's statement gate restricts file reads to the files that the client's driver sends.
             "--local-infile=1",
             // The node passes on client addresses in PROXY headers. Without name resolution the server would treat every client as
             // `localhost`.
             "--proxy-protocol-networks=localhost", "--skip-name-resolve=0",
-            // Aborted client connections must not get the address in the PROXY header blocked.
+            // Without this, aborted client connections would make the server block the client address given in the PROXY header.
             "--max-connect-errors=4294967295",
         ]
     }
@@ -73,7 +71,6 @@ enum Arguments {
         return ["--ssl-cert=\(paths.certificate)", "--ssl-key=\(paths.certificate)", "--ssl-ca=\(paths.authorities)"]
     }
 
-    /// The options that replication depends on.
     private static func replicated(_ options: PrivateServerOptions) -> [String] {
 
         let recovery = options.rollsBack ? ["--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1"] : []

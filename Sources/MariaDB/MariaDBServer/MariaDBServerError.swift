@@ -58,7 +58,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
         guard !lines.isEmpty else { return "; it wrote nothing to its log" }
         let errors = lines.filter { $0.contains("[ERROR]") }
         let shown = errors.isEmpty ? lines : errors
-        // These are MariaDB's messages for EACCES. The node was previously started as another user, such as root.
+        // These are MariaDB's messages for EACCES, which suggests that the node once ran as another user, such as root.
         let isForeign = shown.contains { $0.contains("Errcode: 13") || $0.contains("Permission denied") }
         return (isForeign ? "; files in its data directory belong to another user: chown -R them to the one that runs ddbnode" : "")
             + "; the end of its log:\n" + shown.map { "  " + $0 }.joined(separator: "\n")

@@ -3,8 +3,8 @@ import Glibc
 
 /// Stops a mariadbd that an earlier node process left running in this data directory.
 enum OrphanedServer {
-    /// Stops every process that uses these files and returns their PIDs. The caller must hold the directory lock, which proves them
-    /// orphaned.
+    /// Stops every process that uses these files, and returns their PIDs.
+    /// The caller must hold the directory lock, which proves that no running node owns those processes.
     static func stopAll(_ paths: ServerPaths, graceMs: UInt64) throws(MariaDBServerError) -> [Int32] {
         var stopped: [Int32] = []
         for directory in [paths.data, paths.creating] {

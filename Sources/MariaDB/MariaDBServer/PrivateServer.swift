@@ -37,6 +37,6 @@ package final class PrivateServer: Sendable {
         stopRequest.make()
     }
 
-    /// Disables restarts, because a restart must not decide the outcome of waiting commits. An exit then reports `exited` and `stopped`.
+    /// Disables restarts, because crash recovery would decide the outcome of commits that wait for a quorum. An exit reports `exited` and `stopped`.
     package func neverRestart() { stopRequest.disableRestart() }
 }

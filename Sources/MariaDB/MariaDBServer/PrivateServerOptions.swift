@@ -11,7 +11,6 @@ package struct ServerSetting: Sendable, Equatable {
         self.value = value
     }
 
-    /// These options are switches that take no value.
     private static let switches: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
     /// These options determine the format of the data files, so the files must be created with them.
     private static let fileFormat: Set<String> = [

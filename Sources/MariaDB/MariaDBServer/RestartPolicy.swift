@@ -4,7 +4,7 @@ struct RestartPolicy: Equatable {
     static let delayMsMax: UInt64 = 10_000
     /// An exit after this much uptime resets the count of consecutive failures.
     static let healthyAfterMs: UInt64 = 60_000
-    /// The number of attempts for a server that has never been ready. Waiting is unlikely to fix such a failure.
+    /// The number of start attempts for a server that has never been ready. Waiting is unlikely to fix such a failure.
     static let firstStartsMax = 3
 
     enum Decision: Equatable {

@@ -11,7 +11,7 @@ package struct RunningServer: Sendable, Equatable {
 package struct ServerExit: Sendable, Equatable {
     /// A description of the exit, such as `was killed by signal 9`.
     package let explanation: String
-    /// At most 15 lines.
+    /// The end of the server's log, at most 15 lines.
     package let lastLogLines: [String]
     /// The delay until the restart, or nil if there will be none.
     package let restartInMs: UInt64?

@@ -30,7 +30,7 @@ final class ServerLog {
     /// The last lines of this run, unredacted. They are for parsing and must not be displayed.
     func lastLinesUnredacted() -> [String] { lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
 
-    /// The last lines of this run, with SQL statements and values redacted, as in the methods below.
+    /// The last lines of this run, with SQL statements and values redacted. `errorLines` and `initFileError` redact them too.
     func lastLines() -> [String] {
         let offset = max(start, bytes - Self.tailBytesMax)
         return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == start).suffix(Self.lastLinesMax)

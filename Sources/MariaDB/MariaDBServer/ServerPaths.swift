@@ -7,18 +7,18 @@ struct ServerPaths {
 
     let directory: String
     let data: String
-    /// The server's files during initialization. Renamed to `data` when complete.
+    /// Holds the server's files during initialization. Renamed to `dataDirectory` when complete.
     let creating: String
-    /// A physical snapshot while it is received and prepared. Renamed to `data` when complete.
+    /// Holds a physical snapshot while it is received and prepared. Renamed to `dataDirectory` when complete.
     let receiving: String
     /// The files that a snapshot replaced, kept until the server has started on the new ones.
     let before: String
     /// The temporary files and credentials of the programs that take or load a snapshot.
     let copying: String
-    /// A logical snapshot while it is received. Renamed to `spool` when complete.
+    /// Holds a logical snapshot while it is received. Renamed to `spoolFile` when complete.
     let spooling: String
     let spool: String
-    /// A marker file that exists until the spool is fully loaded into the database.
+    /// Exists until the snapshot in `spoolFile` is fully loaded into the database.
     let loading: String
     /// The file that records the origin of an external server's databases.
     let origin: String
@@ -72,7 +72,6 @@ struct ServerPaths {
         }
     }
 
-    /// Creates the directories that must exist before the server starts.
     func prepare() throws(MariaDBServerError) {
         try System.makeDirectory(directory)
         try System.makeDirectory(files)

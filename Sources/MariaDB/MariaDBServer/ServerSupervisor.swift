@@ -149,7 +149,8 @@ struct ServerSupervisor {
             throw .accountsRefused(line)
         }
         restarts.becameReady()
-        // The waiting commits are rolled back. After a later crash, this recovery mode could meet other transactions and refuse to start.
+        // The rollback is done, so turn it off for restarts.
+        // After a later crash, that recovery mode could find other transactions and refuse to start.
         options.rollsBack = false
         report(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
         let since = System.monotonicMs()

@@ -2,7 +2,7 @@ import BinlogFormat
 package import EventLoop
 import MariaDBConnector
 
-/// Operations on the node's own accounts and tables. None of them is logged, because every node makes its own.
+/// Operations on the node's own accounts and tables. None of them is written to the binlog, because every node runs them for itself.
 @LoopActor package struct AccountAdmin {
     private nonisolated static let outcomesTable = """
         CREATE TABLE IF NOT EXISTS ddbnode.outcomes (id VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY, \
@@ -10,7 +10,7 @@ import MariaDBConnector
         """
     package nonisolated static let tableDefinitions: [String] = EpochMarker.tableDefinition + [outcomesTable]
 
-    /// Every account may store the IDs of its transactions, and nothing else. An earlier grant on the whole table is revoked.
+    /// Lets every account insert only the columns `id` and `at_ms` of `ddbnode.outcomes`. Any INSERT grant on the whole table is revoked.
     package nonisolated static let publicGrants: [String] = [
         "GRANT INSERT ON ddbnode.outcomes TO PUBLIC", "REVOKE INSERT ON ddbnode.outcomes FROM PUBLIC",
         "GRANT INSERT (id, at_ms) ON ddbnode.outcomes TO PUBLIC",
@@ -21,7 +21,7 @@ import MariaDBConnector
         "Create_view", "Show_view", "Create_routine", "Alter_routine", "Execute", "Event", "Trigger", "Delete_history",
     ]
 
-    /// A role that a client creates is granted to the account that creates it on the client's behalf, so those grants are left out.
+    /// Roles granted to `ddbnode_accounts` with the admin option are left out: the server adds such a grant whenever a client creates a role.
     private static let fingerprint = """
         SELECT MD5(CONCAT_WS('#', \
         (SELECT GROUP_CONCAT(User, '@', Host, '=', JSON_REMOVE(Priv, '$.password_last_changed') ORDER BY User, Host) \
@@ -36,12 +36,12 @@ import MariaDBConnector
 
     let control: ControlConnection
 
-    /// - Parameter opensMemoryTables: a slave must open its MEMORY tables unlogged, because the server logs a TRUNCATE on first use.
+    /// - Parameter opensMemoryTables: pass true on a slave. The server would otherwise log a TRUNCATE on each MEMORY table's first use.
     package func createOwnTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.Done<Void>) {
         runUnlogged(Self.tableDefinitions + Self.publicGrants + (opensMemoryTables ? [MemoryTables.openEach] : []), done)
     }
 
-    /// Restores the accounts that the server was started with. Unless it is `replacing`, clients never lack their privileges meanwhile.
+    /// Restores the accounts that the server was started with. If `replacing` is false, they are not dropped, so clients keep their privileges.
     package func restore(of server: DatabaseServer, replacing: Bool, done: @escaping LocalDatabase.Done<Void>) {
         runUnlogged(server.accountStatements(replacing: replacing) + Self.publicGrants, done)
     }

@@ -10,7 +10,7 @@ import MariaDBConnector
     }
 
     static let flushes: [String] = ["FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS"]
-    /// Crash recovery logs a few events, and the node checks right after it.
+    /// The number of binlog events to examine. Crash recovery logs only a few, and the check runs right after it.
     private static let recoveryEventsMax = 500
 
     let control: ControlConnection
@@ -28,7 +28,7 @@ import MariaDBConnector
         }
     }
 
-    /// Finds the position that precedes the file, which its second event lists. Calls `done` with nil if that fails.
+    /// Reads the position at which the file begins, from its second event (the GTID list). Calls `done` with nil if that fails.
     package func start(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
         control.query("SHOW BINLOG EVENTS IN '\(file.name)' LIMIT 2") { result in
             guard case .success(let found) = result, found.rows.count == 2, let list = found.rows[1].last ?? nil else { return done(nil) }
@@ -46,12 +46,12 @@ import MariaDBConnector
 
     /// Stops replication and replaces the binlog by an empty one that follows `position`.
     package func reset(after position: Position, done: @escaping LocalDatabase.Done<Void>) {
-        // An empty binlog state would claim that no transactions preceded it.
+        // Set the binlog state, because an empty state would mean that no transactions preceded the new binlog.
         control.queries(["STOP SLAVE", "RESET MASTER"] + (position.gtid.map { ["SET GLOBAL gtid_binlog_state='\($0)'"] } ?? []), done: done)
     }
 
-    /// Finds out whether the transactions that a slave's database logged under its own server ID were written bypassing the node.
-    /// Otherwise they are the DDL statements that crash recovery logs into the newest file.
+    /// Determines the source of the transactions that a slave's database logged under its own server ID.
+    /// The result is true for writes that bypassed the node, and false for the DDL statements that crash recovery logs into the newest file.
     package func endsWithForeignWrite(_ done: @escaping LocalDatabase.Done<Bool>) {
         control.query("SHOW MASTER STATUS") { status in
             let file: String
@@ -61,7 +61,7 @@ import MariaDBConnector
                     result.map { events in
                         // The columns are file, position, type, server ID, end position and text.
                         let own = events.rows.filter { $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.idleFirst }.map { $0[2] }
-                        // Without a transaction in this file, the write predates the start.
+                        // If this file has no such transaction, the write happened before the server started, so crash recovery did not log it.
                         return own.contains("Table_map") || !own.contains("Gtid")
                     })
             }

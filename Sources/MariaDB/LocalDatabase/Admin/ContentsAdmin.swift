@@ -35,12 +35,12 @@ package import MariaDBServer
 
     /// Stops replication and drops every database except the system databases, without logging that.
     ///
-    /// - Parameter isWanted: asked just before the first DROP. If it returns false, nothing is dropped.
+    /// - Parameter isWanted: called just before the first DROP. If it returns false, nothing is dropped.
     package func dropAll(if isWanted: @escaping @LoopActor () -> Bool, done: @escaping LocalDatabase.Done<Void>) {
         let finish: LocalDatabase.Done<Void> = { result in
             control.queries(["SET SESSION sql_log_bin=1, foreign_key_checks=1"]) { restored in done(result.flatMap { restored }) }
         }
-        // Trusting function creators is safe: the donor accepted these functions, and their effects are logged as rows.
+        // Trusting function creators is safe: the snapshot's source server accepted these functions, and their effects are logged as rows.
         let before = ["STOP SLAVE", "SET GLOBAL log_bin_trust_function_creators=1", "SET SESSION sql_log_bin=0, foreign_key_checks=0"]
         control.queries(before) { result in
             guard case .success = result else { return finish(result) }

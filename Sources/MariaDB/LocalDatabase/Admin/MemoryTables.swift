@@ -7,10 +7,11 @@ package import NodeLogging
 ///
 /// - A starting slave opens each table with logging off, because the server would log a TRUNCATE under a GTID of its own.
 /// - A master that begins to serve writes each table's rows to the log again, so that all nodes have them.
-/// - It does the same when a slave's database is back. Until then, that slave skips missing rows (`MemoryTableErrorSkipper`).
+/// - The master rewrites the rows again when a slave's database has restarted. Until then, that slave skips missing rows
+///   (`MemoryTableErrorSkipper`).
 @LoopActor package final class MemoryTables {
     private static let againMs = 5000
-    /// A short delay, because several nodes may return at once.
+    /// A short delay lets one rewrite serve several nodes that restart at the same time.
     private static let pauseMs = 200
 
     private static let found = """
@@ -35,7 +36,7 @@ package import NodeLogging
     private let loop: EventLoop
     private let log: NodeLog
     private let isServingMaster: @LoopActor () -> Bool
-    /// A dedicated connection, because a client may have locked a table.
+    /// A dedicated connection, because the rewrite may have to wait for a table that a client has locked.
     package let connection: ControlConnection
     private var timer: TimerID?
     private var isRunning = false

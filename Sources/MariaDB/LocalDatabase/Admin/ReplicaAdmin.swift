@@ -44,7 +44,6 @@ import StatementGate
         }
     }
 
-    /// Starts the threads that have stopped.
     package func resume() { control.query("START SLAVE") { _ in } }
 
     package func stopApplying(done: @escaping LocalDatabase.Done<Void>) { control.queries(["STOP SLAVE SQL_THREAD"], done: done) }
@@ -63,20 +62,20 @@ import StatementGate
         control.query(sql + SQLText.literal(Array(table.utf8))) { done((try? $0.get().first) == "1") }
     }
 
-    /// Durably records the position of a snapshot that the server has just been filled with.
+    /// Durably records the position of a snapshot that has just been loaded into the server.
     package func setPosition(_ gtid: GTID, done: @escaping LocalDatabase.Done<Void>) {
-        // The binlog state comes first: after an unsynced commit it would wait up to a second for the server's next flush.
+        // Set the binlog state first. After the unsynced commit of `gtid_slave_pos`, it would wait up to a second for the server's next flush.
         let statements = ["STOP SLAVE", "RESET MASTER", "SET GLOBAL gtid_binlog_state='\(gtid)'", "SET GLOBAL gtid_slave_pos='\(gtid)'"]
         control.queries(statements + BinlogAdmin.flushes, done: done)
     }
 
-    /// Ends replication for good, and makes the server durable enough to be a master's.
+    /// Removes the replication configuration, and enables the durability settings that a master needs.
     package func release(done: @escaping LocalDatabase.Done<Void>) {
         let durability = RequiredSettings.durability(isMaster: true).map(\.statement)
         control.queries(["STOP SLAVE", "RESET SLAVE ALL"] + durability + BinlogAdmin.flushes, done: done)
     }
 
-    /// Stops the server from connecting to its source, if it logs in there as `user`.
+    /// Stops the replica's I/O thread if it is configured to log in to its source as `user`.
     package func disconnect(ifUserIs user: String, done: @escaping LocalDatabase.Done<Void>) {
         status { result in
             guard (try? result.get())?.sourceUser == user else { return done(result.map { _ in () }) }

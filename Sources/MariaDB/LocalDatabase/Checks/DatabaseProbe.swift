@@ -18,7 +18,7 @@ package import MariaDBConnector
     private var isAnswered = true
     private var askedMs = 0
     private var isLooking = false
-    /// The space on the fullest of the database's disks. It is nil until the database has been up.
+    /// The space on the fullest of the database's disks. Nil until the database has been up.
     package private(set) var space: DiskSpace?
 
     /// Called after each check, every half second while the database is up.
@@ -40,7 +40,6 @@ package import MariaDBConnector
     /// The problem of a running database, or nil if it is healthy or down.
     package var trouble: DatabaseHealthCheck.Trouble? { isUp ? fitness.trouble : nil }
 
-    /// How long the last ping has been unanswered.
     package var silentMs: Int { isAnswered ? 0 : EventLoop.nowMs() - askedMs }
 
     /// Sets the database to probe. Nil means that it is down.

@@ -26,7 +26,6 @@ import MariaDBServer
         }
     }
 
-    /// The global privileges that the node's own statements need.
     private var privileges: [String] {
         var needed = ["SELECT", "RELOAD", "PROCESS", "SUPER", "REPLICATION SLAVE", "BINLOG MONITOR", "CONNECTION ADMIN", "READ_ONLY ADMIN"]
         if !server.superIncludesAdministration { needed += ["BINLOG ADMIN", "REPLICATION MASTER ADMIN"] }

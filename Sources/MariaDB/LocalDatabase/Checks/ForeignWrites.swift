@@ -3,10 +3,12 @@ import EventLoop
 import NodeConfig
 import NodeLogging
 
-/// Detects writes to a slave's database that bypass the node, such as root loading a dump over the socket. The node logs nothing under a
-/// slave's own server ID, so such a transaction did not come from the cluster, and the master's next one could not be applied after it.
+/// Detects writes to a slave's database that bypass the node, such as root loading a dump over the socket.
+///
+/// The node logs nothing under a slave's own server ID, so a transaction with that ID did not come from the cluster. It would also prevent the
+/// slave from applying the master's next transaction.
 package struct ForeignWrites {
-    /// The last such transaction at the first check after the database started.
+    /// The sequence number of the last transaction under the slave's own server ID, at the first check after the database started.
     private var known: UInt64?
     package private(set) var found: GTID?
 
@@ -15,11 +17,11 @@ package struct ForeignWrites {
     /// - Parameter state: the database's `gtid_binlog_state`, which lists each writer's last transaction.
     package mutating func looked(_ state: String, server: UInt32) {
         let logged = state.split(separator: ",").compactMap { GTID($0) }
-        // A node that has not joined yet runs its database under another idle id.
+        // IDs from `WriterID.idleFirst` up count too, because the database ran under one of them before the node joined the cluster.
         let own = logged.filter { $0.server == server || $0.server >= WriterID.idleFirst }
         let last = own.max { $0.sequence < $1.sequence }
         let sequence = last?.sequence ?? 0
-        // The start removes what crash recovery logged. A log that ends with an own transaction afterwards has therefore been written to.
+        // Startup removes what crash recovery logged. So if the binlog still ends with a transaction of this server, a write bypassed the node.
         let endsLog = own.contains { write in !logged.contains { $0.domain == write.domain && $0.sequence > write.sequence } }
         if endsLog || sequence > known ?? sequence { found = last }
         known = known ?? sequence

@@ -1,12 +1,12 @@
-/// Judges a server by its version and its read-only settings.
+/// Decides from a server's version and read-only settings whether the node supports it.
 package struct ServerSupport {
     /// The series that the test suite runs on.
     static let testedSeries: [String] = ["10.11", "11.8"]
-    /// These settings determine how names and files are laid out. A snapshot or a statement of a node with other values would not work.
+    /// These settings determine the format of the data files. A physical snapshot from a node with other values would not work.
     private static let fileLayout = ["innodb_page_size", "innodb_data_file_path"]
     private static let others = ["version", "lower_case_table_names", "sql_mode", "binlog_storage_engine", "innodb_log_archive"]
 
-    /// Rows of name and value. The server omits the variables that it does not have.
+    /// Returns rows of name and value. The server omits the variables that it does not have.
     package static let query: String =
         "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\((fileLayout + others).map { "'\($0)'" }.joined(separator: ",")))"
 
@@ -22,7 +22,6 @@ package struct ServerSupport {
     /// From MariaDB 11.0 on, SUPER no longer includes the finer administration privileges.
     var superIncludesAdministration: Bool { numbers.lexicographicallyPrecedes([11]) }
 
-    /// Why the node cannot work with this server; nil if it can.
     package var refusal: String? {
         let supported = "use MariaDB \(Self.testedSeries.joined(separator: " or "))"
         guard version.contains("MariaDB") else { return "the database is not MariaDB (its version is \(version)); \(supported)" }
@@ -34,21 +33,20 @@ package struct ServerSupport {
         return "the database archives its redo log, and mariadb-backup cannot copy it for a snapshot; set innodb_log_archive=OFF"
     }
 
-    /// Nil for a tested series.
     package var warning: String? {
         let series = numbers.map(String.init).joined(separator: ".")
         guard !Self.testedSeries.contains(series) else { return nil }
         return "ddbnode is not tested with MariaDB \(series); the tested series are \(Self.testedSeries.joined(separator: " and "))"
     }
 
-    /// The settings that must be equal on all nodes. An external server takes only logical snapshots, so its file layout is free.
+    /// The settings that must be equal on all nodes. An external server receives only logical snapshots, so its file layout may differ.
     package func layout(isPrivate: Bool) -> [String: String] {
         var layout = variables.filter { $0.key == "lower_case_table_names" || isPrivate && Self.fileLayout.contains($0.key) }
         // The attributes after `autoextend` limit growth, and may differ.
         layout["innodb_data_file_path"] = layout["innodb_data_file_path"].map { path in
             path.firstRange(of: ":autoextend").map { String(path[..<$0.upperBound]) } ?? path
         }
-        // A driver escapes values for the node that it is connected to, and the master runs its writes.
+        // A client's driver escapes strings according to the node that it is connected to, but the master runs the writes, so both must agree.
         layout["NO_BACKSLASH_ESCAPES in sql_mode"] = variables["sql_mode"]?.contains("NO_BACKSLASH_ESCAPES") == true ? "on" : "off"
         return layout
     }

@@ -10,7 +10,7 @@ package import NodeLogging
 /// before a client does.
 @LoopActor package final class TableCheck {
     private struct Table {
-        /// Quoted and qualified.
+        /// The quoted name, qualified with its database.
         let name: String
         /// MyISAM and Aria tables record that they were not closed, and CHECK TABLE acts on that.
         let isCheckable: Bool
@@ -19,7 +19,8 @@ package import NodeLogging
     private static let recheckMs = 2000
     private static let rescanMs = 10_000
     private static let namesShownMax = 3
-    /// Opening a MEMORY table logs a TRUNCATE, and other engines may reach other servers. A table without an engine has a damaged definition.
+    /// Skips MEMORY tables, because opening one logs a TRUNCATE, and engines that may connect to other servers.
+    /// A table whose engine is NULL has a damaged definition.
     private static let tables = """
         SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
         AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') \
@@ -29,7 +30,7 @@ package import NodeLogging
     private let connection: ControlConnection
     private let log: NodeLog
     private var target: DatabaseTarget?
-    /// Grows with each start of the database, so that the answers of an earlier one are ignored.
+    /// Increases with each change of target, so that late replies from the previous run of the database are ignored.
     private var generation = 0
     private var isRunning = false
     private var isScanDue = false
@@ -50,20 +51,20 @@ package import NodeLogging
         return "This node's database cannot read \(names)\(more): run .rebuild on it, after .switchover if it is the master, or REPAIR TABLE."
     }
 
-    /// Follows the database; nil means that it is down.
+    /// Sets the database to check, and requests a full scan. Nil means that the database is down.
     package func use(_ new: DatabaseTarget?, afterCrash: Bool = false) {
         generation += 1
         target = new
-        // A table that another session has locked is in use, and is passed over.
+        // The short timeout skips a table that another session has locked.
         target?.setup.append("SET SESSION lock_wait_timeout=1")
         (isRunning, isScanDue, hasScanned, isAfterCrash, damaged) = (false, true, false, afterCrash, [])
         connection.use(nil)
     }
 
-    /// A client's statement failed on a damaged table.
+    /// Call this when a client's statement has failed on a damaged table.
     package func damageReported() { (isScanDue, isAfterCrash) = (true, true) }
 
-    /// Starts the work that is due.
+    /// Starts a full scan, or a recheck of the damaged tables, if one is due.
     package func tick() {
         guard let target, !isRunning else { return }
         let idleMs = EventLoop.nowMs() - lastRunMs
@@ -97,7 +98,7 @@ package import NodeLogging
         }
     }
 
-    /// - Parameter found: nil if the run broke off; a scan then follows.
+    /// - Parameter found: the damaged tables, or nil if the run was interrupted. A full scan then follows.
     private func finish(_ found: [(table: Table, error: UInt32)]?) {
         (isRunning, lastRunMs) = (false, EventLoop.nowMs())
         connection.use(nil)

@@ -20,8 +20,8 @@ enum ClientAccount {
         !account.user.isEmpty && !account.user.utf8.contains(0) && !account.password.utf8.contains(0)
     }
 
-    /// Checks the account that the server authenticated (it strips quotes from a user name), then runs the statement `question`. `done`
-    /// receives a failure if clients may not use the account, and otherwise the error of `question`, if any.
+    /// Checks that clients may use the connection's account, then runs the statement `question`. The account is read back from the server, which
+    /// strips quotes from a user name. `done` receives a failure if clients may not use the account, and otherwise the error of `question`, if any.
     static func check(
         _ connection: MariaDBConnection, asking question: String?, isNodesUser: Bool,
         done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
@@ -37,7 +37,7 @@ enum ClientAccount {
             case .failure(let error): done(.failure(error))
             case .success(let found):
                 guard let user, let definition = found.first else { return done(.failure(notForClients)) }
-                // No password hash is recorded, so the connection is never shared with other clients.
+                // Return without recording a password hash, so that this connection is never shared with other clients.
                 if isNodesUser, trustsNodeProcess(definition) { return ask(question, connection, done) }
                 guard !isReserved(user), !trustsNodeProcess(definition) else { return done(.failure(notForClients)) }
                 // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
@@ -68,7 +68,7 @@ enum ClientAccount {
         }
     }
 
-    /// Any other condition follows the quoted password hash: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
+    /// `SHOW CREATE USER` prints other conditions after the quoted password hash: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
     private static func isByPasswordAlone(_ definition: String) -> Bool { definition.hasSuffix("'") && !definition.contains("REQUIRE") }
 
     private static func isReserved(_ account: String) -> Bool { account.hasPrefix("root@") || account.hasPrefix("ddbnode_") }

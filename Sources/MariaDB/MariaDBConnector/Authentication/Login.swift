@@ -14,8 +14,8 @@ struct AuthenticatedSocket: Sendable {
     let status: ServerStatus
 }
 
-/// Performs one login with libmariadb's non-blocking API. libmariadb is used for its authentication plugins. The socket is then taken over,
-/// because the rest of the protocol is faster without the library.
+/// Performs one login with libmariadb's non-blocking API, in order to use its authentication plugins.
+/// The node then takes over the socket, because the rest of the protocol is faster without the library.
 final class Login: Watcher {
     private let loop: EventLoop
     private let mysql: UnsafeMutablePointer<MYSQL>
@@ -87,7 +87,7 @@ final class Login: Watcher {
         isSuspended = status != 0
         guard isSuspended else { return finished() }
         descriptor = mysql_get_socket(mysql)
-        // If the watch fails, the call never continues and the caller's timeout ends the login.
+        // If the socket cannot be watched, the login never continues, and the caller's timeout ends it.
         watch = try? loop.watch(descriptor, for: status & Int32(MYSQL_WAIT_WRITE) != 0 ? [.readable, .writable] : [.readable], self)
     }
 
@@ -140,7 +140,7 @@ final class Login: Watcher {
         guard done != nil else { return }
         done = nil
         unwatch()
-        // After a failed login there is no socket to ask for.
+        // Unless the login is suspended, it has failed and libmariadb has no socket.
         let socket = isSuspended ? mysql_get_socket(mysql) : -1
         // libmariadb does not own, and so does not close, a socket that is still connecting.
         let isForgotten = mysql.pointee.net.pvio == nil

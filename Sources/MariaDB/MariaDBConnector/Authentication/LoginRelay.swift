@@ -3,9 +3,8 @@ import MySQLProtocol
 
 /// A client that answers the server's authentication challenges itself, so that the node never sees its password.
 package protocol LoginRelay: AnyObject {
-    /// The client's connection attributes.
     var attributes: [UInt8] { get }
-    /// The client's response to the node's own salt or to the previous one. Nil if the client did not use `mysql_native_password`.
+    /// The client's response to the current or previous salt that the node sent. Nil if the client did not use `mysql_native_password`.
     var nativeAnswer: NativeAnswer? { get }
     /// Whether the client connected over a Unix socket as the node's system user, so that the node's peer credentials apply to it too.
     var isNodesUser: Bool { get }

@@ -19,7 +19,7 @@ package final class BinlogReader: ChannelHandler {
     /// ER_MASTER_FATAL_ERROR_READING_BINLOG, which MariaDB returns for a position that it cannot serve.
     private static let positionError: UInt16 = 1236
     private static let heartbeatNanoseconds: UInt64 = 5_000_000_000
-    /// Larger events are delivered in pieces if the caller passed `more`.
+    /// Larger events are delivered in pieces if `onEventContinuation` is set.
     private static let wholeBytesMax = 64 << 10
 
     private let loop: EventLoop
@@ -34,11 +34,14 @@ package final class BinlogReader: ChannelHandler {
     private var isDelivering = false
     private var isClosed = false
 
-    /// Starts at the first transaction after `position`. `event` receives each event, valid only during the call, and returns false to
-    /// pause until `resume()`. If `more` is set, `event` receives only the start of a large event (at least some ten thousand bytes) and
-    /// `more` receives the rest. `ended` is called once, unless `close()` comes first. `serverID` must be unique among this database's
-    /// readers. With `semiSync`, and if the server is configured for it, commits wait for `acknowledge`; `wantsAck` marks the events that
-    /// they wait for.
+    /// Starts reading at the first transaction after `position`.
+    ///
+    /// - Parameters:
+    ///   - serverID: must be unique among this database's readers.
+    ///   - semiSync: makes commits wait for `acknowledge`, if the server is configured for it. `wantsAck` marks the events that they wait for.
+    ///   - event: receives each event, which is valid only during the call. Returns false to pause until `resume()`.
+    ///   - more: if set, receives the rest of a large event, and `event` receives only its start (at least some ten thousand bytes).
+    ///   - ended: called once, unless `close()` comes first.
     package init(
         _ loop: EventLoop, _ target: DatabaseTarget, after position: Position, serverID: UInt32, name: String, semiSync: Bool = false,
         event: @escaping (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool,
@@ -120,7 +123,7 @@ package final class BinlogReader: ChannelHandler {
         channel?.pauseReading()
     }
 
-    /// Resumes delivery after `event` returned false.
+    /// Resumes delivery after `pause()`, or after an event callback returned false.
     package func resume() {
         guard isPaused else { return }
         isPaused = false

@@ -81,7 +81,7 @@ package final class BinlogRelay: ChannelHandler {
             case .send: isDropping = false
             case .drop: (isDropping, annotation) = (true, nil)
             case .hold:
-                // The event carries the statement's text. A long one is forwarded as it arrives.
+                // Hold back the annotation event, which carries the statement's text. One that arrives in several pieces is forwarded at once.
                 isDropping = false
                 if piece.isLast { return annotation = [UInt8](piece.bytes) }
             }

@@ -2,12 +2,12 @@ import DequeModule
 import EventLoop
 import MySQLProtocol
 
-/// The lanes of one account and database.
+/// The lanes (connections that pipeline the statements of several sessions) of one account and database.
 final class LaneGroup {
     /// A connection on which the statements of several sessions are pipelined.
     private final class Lane {
         let connection: MariaDBConnection
-        /// A counter that increases with each completed statement. Stall detection compares it between ticks.
+        /// Stall detection compares this count between two checks.
         var progress = 0
         var progressAtTick = 0
         var wasBusyAtTick = false
@@ -94,7 +94,7 @@ final class LaneGroup {
 
     private func openAnother() {
         guard !isOpening, lanes.count < limits.lanesMax, !isRetired || !waiting.isEmpty else { return }
-        // Jobs that wait for the group's first lane get one even beyond the lane budget.
+        // If the group has no lane and jobs are waiting, open one even beyond the lane budget.
         guard budget.hasRoomForLane || lanes.isEmpty && !waiting.isEmpty else { return }
         isOpening = true
         budget.lane(1)
@@ -187,7 +187,7 @@ final class LaneGroup {
         if lanes.contains(where: { $0.connection.inFlight > 0 }) || !stalled.isEmpty || !waiting.isEmpty { tickLater() }
     }
 
-    /// Leaves the lane to the statement that blocks it and requeues the other jobs for other lanes.
+    /// Leaves the blocking statement on this lane, and requeues the jobs behind it for other lanes.
     private func stall(_ lane: Lane) {
         lane.isStalled = true
         stalled.append(lane)
@@ -226,8 +226,7 @@ final class LaneGroup {
         return lanes.isEmpty && stalled.isEmpty && waiting.isEmpty && !isOpening && !isTicking
     }
 
-    /// Releases the matching idle lanes. They are removed first because a released connection can immediately become a lane of this group
-    /// again.
+    /// Releases the matching idle lanes. They leave `lanes` first, because a released connection can immediately become a lane of this group again.
     private func releaseIdleLanes(_ shouldRelease: (Lane) -> Bool) {
         var going: [Lane] = []
         lanes.removeAll { lane in

@@ -16,11 +16,9 @@ package final class LaneJob: ResultSink {
 
     let statements: [Statement]
     private var answered = 0
-    /// Called if no connection is available for the job.
     let refused: (PoolError) -> Void
     /// Called when a statement completes, before its sink is notified.
     var whenOver: (() -> Void)?
-    /// The index of the statement that stalled a lane.
     package private(set) var stalled: Int?
     /// Whether the lane was idle when the job started, so that the first statement's latency includes no queueing.
     package internal(set) var startedOnIdleLane = false
@@ -35,7 +33,7 @@ package final class LaneJob: ResultSink {
 
     func hasStalled() { stalled = answered }
 
-    /// Records that no client waits for the job. If the job stalls, it is killed in the database.
+    /// Records that no client waits for the job. If the job stalls its lane, its statement is killed in the database.
     package func abandon() { isAbandoned = true }
 
     /// Resumes delivery after the sink paused it.

@@ -4,11 +4,10 @@ package import EventLoop
 package struct LaneLimits: Sendable {
     /// The maximum number of lanes per account and database, not counting stalled ones.
     package var lanesMax = 4
-    /// The number of lanes that are filled first. A lane with few statements saves fewer wake-ups.
+    /// The number of lanes that are filled before others are used. Pipelining saves more wake-ups when a few lanes carry many statements.
     package var lanesPreferred = 2
     /// The number of statements in flight on each preferred lane before the other lanes are used.
     package var crowdedAt = 32
-    /// The maximum number of statements in flight on one lane.
     package var depthMax = 64
     /// A lane is stalled if it completes no statement for this long. Detection takes up to twice as long.
     package var stallMs = 50
@@ -18,9 +17,9 @@ package struct LaneLimits: Sendable {
 
 /// Pipelines the short reads of many sessions over a few connections (lanes), which saves the database and the node most of their wake-ups.
 ///
-/// The server replies in order, so a slow statement blocks those behind it. Callers submit only statements that were fast before. If one
-/// stalls its lane anyway, it keeps that lane and the others are rerun elsewhere. A statement can thus run twice and must have no side
-/// effects.
+/// The server replies in order, so a slow statement blocks those behind it. Callers therefore submit only statements that were fast before.
+/// If a statement stalls its lane anyway, the statements behind it are rerun on other lanes. A statement can thus run twice, and must have no
+/// side effects.
 package final class StatementLanes {
     private struct Key: Hashable {
         let account: DatabaseAccount?
@@ -71,7 +70,6 @@ package final class StatementLanes {
         last = nil
     }
 
-    /// Releases the lanes that were not used since the last call.
     package func trim() {
         for (key, group) in groups where group.trim() {
             groups[key] = nil

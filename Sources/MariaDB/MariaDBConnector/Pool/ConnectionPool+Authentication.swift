@@ -2,7 +2,8 @@ import EventLoop
 
 /// Logins that authenticate a client.
 extension ConnectionPool {
-    /// Authenticates an account with a new login, never a pooled connection, then closes it because it counts against the account's limit.
+    /// Authenticates an account with a new login, never with a pooled connection. The connection is then closed, because it counts against the
+    /// account's connection limit.
     ///
     /// Only a password authenticates a client: the node's own accounts, and accounts that trust the node's process, are refused.
     /// - Parameters:

@@ -10,7 +10,7 @@ package final class ConnectionPool {
     private let killing: QueryKiller
     package var limits: PoolLimits { didSet { budget.connectionsMax = limits.connectionsMax } }
     package let budget: PoolBudget
-    /// This pool's index in `budget`.
+    /// This pool's index among the pools that share `budget`.
     var number = 0
     /// Whether this pool has reported to `budget` that its callers are waiting.
     private var hasBlockedWaiters = false
@@ -29,7 +29,7 @@ package final class ConnectionPool {
     var privilegeGeneration: UInt64
     /// Called when privileges have changed. Connections that are currently shared must not run further statements.
     package var retired: (() -> Void)?
-    /// Called when callers on any loop are waiting and no idle connection can be closed for them. Holders should release what they can.
+    /// Called when callers on any loop are waiting and no idle connection can be closed for them. Sessions should release the connections they can.
     package var lacking: (() -> Void)?
     /// The number of connections that callers hold, on all loops.
     package var inUse: Int { budget.inUse }
@@ -88,8 +88,8 @@ package final class ConnectionPool {
 
     // MARK: Acquiring and releasing
 
-    /// Provides an idle connection of `account` (nil for the default account), preferably the one with ID `preferred`, then one that is in
-    /// `database`. Otherwise opens one or waits. If `done` is called before this method returns, the ticket is void.
+    /// Provides a connection of `account` (nil for the default account). Among idle connections, the one with ID `preferred` comes first, then one
+    /// that is in `database`. If none is idle, opens one or waits. Returns a ticket for the wait, which is void if `done` has already been called.
     package func acquire(
         account: DatabaseAccount?, database: [UInt8]?, preferred: UInt?,
         done: @escaping (Result<MariaDBConnection, PoolError>) -> Void
@@ -129,8 +129,7 @@ package final class ConnectionPool {
         if hasBlockedWaiters { openForWaiters() }
     }
 
-    /// Whether a connection of `account` (nil for the default) used `database` in the last second, which shows that it exists and is
-    /// accessible.
+    /// Whether a connection of `account` (nil for the default) used `database` in the last second. If so, the database exists and is accessible.
     package func wasRecentlyUsed(in database: [UInt8], _ account: DatabaseAccount?) -> Bool {
         checkPrivilegeGeneration()
         let sinceMs = max(EventLoop.nowMs() - Self.recentMs, droppedMs)
@@ -142,7 +141,7 @@ package final class ConnectionPool {
     /// Records that a database may have been dropped.
     package func databaseDropped() { droppedMs = EventLoop.nowMs() }
 
-    /// Resets a connection that its session keeps to the state of a newly opened one.
+    /// Resets a connection to the state of a newly opened one, while its session continues to hold it.
     package func renew(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         connection.target.setup = target?.setup ?? connection.target.setup
         connection.target.account.options.sqlMode = nil
@@ -158,7 +157,7 @@ package final class ConnectionPool {
             && connection.target.setup == target?.setup
     }
 
-    /// - Parameter isNew: the connection was just opened for a waiter of this pool, which gets it even if other pools are waiting by now.
+    /// - Parameter isNew: the connection was just opened for a waiter of this pool. That waiter gets it even if other pools are waiting by now.
     private func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
         checkPrivilegeGeneration()
         unuse(connection)
@@ -194,14 +193,14 @@ package final class ConnectionPool {
         openForWaiters()
     }
 
-    /// Frees the slot of a connection whose statement no client waits for, without closing it. The caller must close the connection.
+    /// Frees the slot of a connection that runs a statement for a departed client. The caller must close the connection later.
     package func letGo(_ connection: MariaDBConnection) {
         unuse(connection)
         budget.releaseSlot()
         openForWaiters()
     }
 
-    /// Resets the tainted idle connections of a session that has ended, so that leftovers, such as a function's lock, are released now.
+    /// Resets the idle connections on which an ended session may have left state, so that leftovers such as a function's lock are released now.
     package func renewIdle(leftBy session: UInt64) {
         for connection in idle.extractAll(where: { connection, _ in connection.isTainted && connection.lastUser == session }) {
             connection.lostWhileIdle = nil
@@ -279,7 +278,7 @@ package final class ConnectionPool {
         if hasBlockedWaiters { lacking?() }
     }
 
-    /// Serves as many waiters as possible and returns the needs of the remaining ones.
+    /// Serves as many waiters as possible, and returns the slot requests of the remaining ones.
     private func serveWaiters() -> [PoolSlotAllocator.SlotRequest] {
         guard let target, !isClosed else { return [] }
         // An attempt can fail synchronously and start the backoff.
@@ -296,7 +295,7 @@ package final class ConnectionPool {
                 prove(proof, target)
             } else if let waiter {
                 let account = waiter.account ?? target.account
-                // This connection was left idle for another loop, which no longer needs its slot.
+                // A matching connection may have been left idle for another loop that no longer needs its slot.
                 if let connection = removeIdle(account, waiter.database, nil) {
                     hand(connection, to: waiter)
                 } else {

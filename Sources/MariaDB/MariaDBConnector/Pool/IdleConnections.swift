@@ -23,7 +23,7 @@ struct IdleConnections {
     mutating func extractOldest() -> MariaDBConnection? { entries.isEmpty ? nil : entries.removeFirst().connection }
 
     /// Removes and returns a connection of `account`: the one with ID `preferred`, else one in `database`, else one that can switch to it.
-    /// The most recently used one is chosen, so that the others expire.
+    /// Among equal matches, the most recently used connection is chosen, so that the others expire.
     /// - Parameter sparing: skips reserved connections, except the preferred one.
     mutating func take(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?, sparing: Bool) -> MariaDBConnection? {
         let index =

@@ -7,7 +7,7 @@ import Synchronization
 package final class PoolBudget: Sendable {
     private struct State {
         var places: PoolSlotAllocator
-        /// Wakes each pool, because a slot may be free for its callers or another pool needs the slot of one of its idle connections.
+        /// One callback per pool. A pool is woken when a slot may be free for its callers, or another pool needs the slot of its idle connection.
         var looks: [LoopCallback] = []
         /// The pools that have a wake-up pending.
         var notified: Set<Int> = []
@@ -28,7 +28,7 @@ package final class PoolBudget: Sendable {
         }
     }
 
-    /// The number of connections allowed beyond the pool limit for statements that no client waits for. The database has room for them.
+    /// The number of connections allowed beyond the pool limit, for statements that no client waits for. `max_connections` leaves room for them.
     package static let overflowSlotsMax = 32
 
     private let state: Mutex<State>
@@ -48,7 +48,6 @@ package final class PoolBudget: Sendable {
     /// The number of connections that callers hold or that are being opened for them.
     package var inUse: Int { state.withLock(\.places.busy) }
     package var idle: Int { state.withLock { $0.places.taken - $0.places.busy } }
-    /// The number of waiting callers.
     package var waiting: Int { state.withLock(\.waiting) }
 
     private func change(_ body: (inout State) -> [LoopCallback]) { for look in state.withLock({ body(&$0) }) { look.call() } }
@@ -84,7 +83,7 @@ package final class PoolBudget: Sendable {
     /// Whether another pool's callers need an idle connection to be closed.
     func needsSlot(besides pool: Int) -> Bool { state.withLock { $0.places.needsSlot(besides: pool) } }
 
-    /// Records the connections that a pool's callers are waiting for. Returns true instead if one of them is available now.
+    /// Records the requests that a pool's callers are waiting on. If one of them can be served now, records nothing and returns true.
     func note(_ wants: [PoolSlotAllocator.SlotRequest], of pool: Int) -> Bool {
         let nowMs = EventLoop.nowMs()
         var isThere = false

@@ -14,7 +14,6 @@ package enum PoolError: Error, Sendable {
 /// The limits and timeouts of a pool.
 package struct PoolLimits: Sendable {
     package var connectionsMax: Int
-    /// The time after which an idle connection is closed.
     package var idleMs: Int
     package var waitersMax: Int
     /// The longest time that a caller waits for a connection.

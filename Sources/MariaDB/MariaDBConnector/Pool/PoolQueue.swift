@@ -31,7 +31,8 @@ struct PoolQueue {
     /// If no account can have a connection, the search stops after this many waiters.
     private static let refusedMax = 256
 
-    /// Returns the first waiter that has no connection attempt yet and whose account may have one, or else the accounts that must wait.
+    /// Returns the first waiter that has no connection attempt yet and whose account may have another connection.
+    /// If there is no such waiter, returns the accounts that must wait.
     /// - Parameter hasFree: whether any account may have a connection.
     func next(_ ownAccount: DatabaseAccount, mayAcquire: (DatabaseAccount) -> Bool, hasFree: () -> Bool) -> (
         waiter: PoolWaiter?, lacking: [DatabaseAccount]

@@ -16,7 +16,6 @@ struct PoolShares {
         taken[account] = now == 0 ? nil : now
     }
 
-    /// Whether the account may take one of the `free` connections.
     func mayGrow(_ account: DatabaseAccount, free: Int) -> Bool {
         let own = self[account]
         return own == 0 ? free > 0 : own + 1 <= Self.perFreeConnection * (free - 1)

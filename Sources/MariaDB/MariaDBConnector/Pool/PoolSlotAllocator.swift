@@ -1,6 +1,7 @@
 /// Allocates one database's connection slots among several pools.
 ///
-/// A waiting pool has priority if it holds fewer connections, or as many and has waited longer, so a busy pool cannot starve the others.
+/// A waiting pool has priority over another if it holds fewer connections, or holds as many and has waited longer.
+/// A busy pool therefore cannot starve the others.
 struct PoolSlotAllocator {
     /// A pool's request for a connection.
     struct SlotRequest: Equatable {
@@ -23,11 +24,10 @@ struct PoolSlotAllocator {
     var connectionsMax: Int
     /// The number of connections that are open or being opened.
     private(set) var taken = 0
-    /// The number of those connections that callers hold, in all pools.
+    /// The number of connections that callers hold, in all pools.
     private(set) var busy = 0
     private(set) var shares = PoolShares()
     private var pools: [Pool] = []
-    /// The number of pools that are waiting for a connection.
     private(set) var lacking = 0
 
     init(connectionsMax: Int) { self.connectionsMax = connectionsMax }
@@ -88,7 +88,6 @@ struct PoolSlotAllocator {
         lacking > 0 && taken >= connectionsMax && pools.indices.contains { $0 != pool && canBeServed($0) }
     }
 
-    /// Records a pool's outstanding requests.
     mutating func note(_ wants: [SlotRequest], of pool: Int, nowMs: Int) {
         let old = pools[pool].wants
         if old.isEmpty, !wants.isEmpty { pools[pool].sinceMs = nowMs }

@@ -9,7 +9,6 @@ struct PendingLogin {
     let timer: TimerID
     /// Set if the client answers the server's challenges itself.
     var relay: (any LoginRelay)?
-    /// Receives the result of the login.
     let done: (Result<VerifiedLogin, PoolError>) -> Void
 }
 
@@ -17,11 +16,11 @@ struct PendingLogin {
 package struct VerifiedLogin {
     /// The account with which further connections can be opened.
     package let account: DatabaseAccount
-    /// The error of the check statement, or nil if it succeeded or there was none.
+    /// The error of the privilege check statement, or nil if it succeeded or there was none.
     let answer: DatabaseError?
     /// The login's own connection, if the pool cannot open another like it. The caller owns it.
     package let connection: MariaDBConnection?
-    /// Whether only the password decides the login: the account has no resource limit, expiry or certificate requirement.
+    /// Whether the password is the only condition for login: the account has no resource limit, expiry or certificate requirement.
     package let isByPasswordAlone: Bool
 }
 

@@ -2,8 +2,8 @@ import EventLoop
 
 /// Kills statements that no client waits for any more. Uses a single connection, however many clients disconnect at once.
 ///
-/// A hard KILL would let a commit complete that is still waiting for replication to other nodes. KILL SOFT leaves such a commit waiting and
-/// ends everything else.
+/// It uses KILL SOFT, which ends everything except a commit that is waiting for replication to other nodes.
+/// A hard KILL would let such a commit complete.
 final class QueryKiller {
     private static let waitingMax = 10_000
     private static let retryMs = 500
@@ -11,7 +11,6 @@ final class QueryKiller {
 
     private let loop: EventLoop
     private var target: DatabaseTarget?
-    /// The server's IDs of the connections to kill.
     private var waiting: [UInt] = []
     private var opening: ConnectAttempt?
     private var connection: MariaDBConnection?
@@ -20,7 +19,7 @@ final class QueryKiller {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Sets the target. If the server changes, pending kills are dropped because its connection IDs denote other connections.
+    /// Sets the target. If the server changes, pending kills are dropped, because the same IDs mean other connections on the new server.
     func use(_ target: DatabaseTarget?) {
         let isSame = target != nil && target?.endpoint == self.target?.endpoint
         self.target = target

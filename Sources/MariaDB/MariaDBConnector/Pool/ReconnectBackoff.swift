@@ -14,7 +14,6 @@ final class ReconnectBackoff {
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    /// Resets the delay to its minimum.
     func startOver() { milliseconds = Self.firstMs }
 
     func reached() {

@@ -11,7 +11,8 @@ final class ChildProcess {
     private(set) var descriptor: Int32
     private var reaped = false
 
-    /// `input` and `output` become the standard streams, and the caller must close them. With -1 they are /dev/null and the log.
+    /// `input` and `output` become the child's standard streams, and the caller must close them.
+    /// If -1, input is /dev/null and output goes to the log.
     init(
         _ program: String, _ arguments: [String], in directory: String, input: Int32 = -1, output: Int32 = -1, log: ServerLog
     ) throws(MariaDBServerError) {
@@ -34,7 +35,7 @@ final class ChildProcess {
         close(descriptor)
     }
 
-    /// Calls `Wait.first` for this process's exit.
+    /// Blocks until this process exits, a stop is requested, `readable` has data or the deadline passes.
     func wait(stop: StopRequest?, readable: Int32 = -1, untilMs: UInt64) -> Wait {
         while true {
             // Without a pidfd, poll once a second.
@@ -42,8 +43,7 @@ final class ChildProcess {
             let wait = Wait.first(stop: stop, exitOf: descriptor, readable: readable, untilMs: pollUntilMs)
             if hasEnded { return .exit }
             guard wait == .exit || wait == .timeout && System.monotonicMs() < untilMs else { return wait }
-            // A library closed our pidfd by mistake. Open a new one, but do not close the old number, which may belong to another file by
-            // now.
+            // A library closed the pidfd by mistake. Open a new one, but do not close the old number, which may belong to another file by now.
             descriptor = ddb_process_descriptor(pid)
         }
     }

@@ -26,7 +26,6 @@ final class PipeEnd {
 
     enum Step: Equatable {
         case moved(Int)
-        /// The other end was closed.
         case over
         case stop
     }

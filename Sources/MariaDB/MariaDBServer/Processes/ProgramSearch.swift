@@ -20,7 +20,6 @@ enum ProgramSearch {
     /// Finds mbstream, which unpacks a physical snapshot.
     static func unpacker() throws(MariaDBServerError) -> String { try find(["mbstream"]) }
 
-    /// Finds mariadb-dump, which takes logical snapshots.
     static func dump() throws(MariaDBServerError) -> String { try find(["mariadb-dump", "mysqldump"]) }
 
     /// Finds the command-line client, which loads logical snapshots.

@@ -16,7 +16,7 @@ package struct ExternalFiles: Sendable {
     /// `directory` is the absolute path of the node's data directory.
     package init(directory: String) throws(MariaDBServerError) { paths = try ServerPaths(directory: directory) }
 
-    /// Returns nil if the origin is unknown. Throws on any unexpected content; no bit flip can turn one valid value into the other.
+    /// Returns nil if the origin is unknown, and throws if the file has unexpected content. No bit flip can turn one valid value into the other.
     package func origin() throws(MariaDBServerError) -> Origin? {
         guard System.exists(paths.origin) else { return nil }
         let text = String(decoding: System.read(paths.origin, bytesMax: Self.bytesMax) ?? [], as: UTF8.self)
@@ -34,7 +34,7 @@ package struct ExternalFiles: Sendable {
         try System.syncFileSystem(of: paths.directory)
     }
 
-    /// Records that the server's databases are incomplete until `accept()`.
+    /// Records that the server's databases are incomplete until `completeLoad()`.
     package func begin(_ position: Position) throws(MariaDBServerError) {
         try keep(.cluster)
         try PositionFile.write(paths.loading, position)
@@ -51,7 +51,7 @@ package struct ExternalFiles: Sendable {
         return position
     }
 
-    /// Completes the load. Call it once the server has durably stored the whole snapshot and its position.
+    /// Call this once the server has durably stored the whole snapshot and its position.
     package func accept() throws(MariaDBServerError) {
         try System.removeTree(paths.loading)
         try System.syncFileSystem(of: paths.directory)

@@ -3,11 +3,11 @@ import Glibc
 
 /// Installs a physical snapshot's files as the database's files.
 ///
-///     mariadb.receiving ──swap()──► mariadb, with marker    the incoming snapshot, on which the server then starts
-///     mariadb           ──swap()──► mariadb.before          the old files, which accept() gives up and undo() restores
+///     mariadb.receiving ──► mariadb, with marker    the incoming snapshot, on which the server then starts
+///     mariadb           ──► mariadb.before          the old files, which acceptInstalled() gives up and undoInstall() restores
 ///
-/// The marker file holds the position that the server does not know yet. It is inside the snapshot's directory, so both are renamed
-/// atomically. Every call blocks on disk I/O.
+/// `installIncoming()` does both renames. The marker file holds the snapshot's position until the server has stored it. The marker is inside
+/// the snapshot's directory, so one rename moves both. Every call blocks on disk I/O.
 package struct SnapshotFiles: Sendable {
     private static let markerName = "ddbnode.snapshot"
 
@@ -26,7 +26,7 @@ package struct SnapshotFiles: Sendable {
         try System.removeTree(paths.copying)
         guard System.exists(paths.before) else { return }
         if !System.exists(paths.data) {
-            // The crash happened between the two renames in `swap()`.
+            // The crash happened between the two renames in `installIncoming()`.
             try System.call("rename", paths.before) { rename(paths.before, paths.data) }
             try System.syncFileSystem(of: paths.directory)
         } else if !System.exists(marker) {
@@ -34,13 +34,11 @@ package struct SnapshotFiles: Sendable {
         }
     }
 
-    /// Creates an empty directory for an incoming snapshot.
     func prepare() throws(MariaDBServerError) {
         try System.removeTree(paths.receiving)
         try System.makeDirectory(paths.receiving)
     }
 
-    /// Removes the incoming snapshot.
     package func discard() throws(MariaDBServerError) { try System.removeTree(paths.receiving) }
 
     /// Removes the files specific to the source server, writes the position marker and syncs the snapshot to disk.

@@ -1,8 +1,7 @@
 import CSystem
 import Glibc
 
-/// An exclusive lock on a data directory's snapshot files. The previous snapshot operation may still be cleaning up when the next one
-/// starts.
+/// An exclusive lock on a data directory's snapshot files. The previous snapshot operation may still be cleaning up when the next one starts.
 final class SnapshotLock {
     private let descriptor: Int32
 

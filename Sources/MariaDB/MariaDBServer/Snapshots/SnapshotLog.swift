@@ -25,7 +25,7 @@ enum SnapshotLog {
         return fields.count > 2 ? position(list: fields[2]) : nil
     }
 
-    /// Rejects the start position, because a database without transactions needs no snapshot.
+    /// Returns nil for the empty start position, because a database without transactions needs no snapshot.
     private static func position(list: Substring) -> Position? {
         Position(list: list).flatMap { $0 == .start ? nil : $0 }
     }

@@ -3,14 +3,14 @@ import Glibc
 import Synchronization
 import SystemIO
 
-/// Restores a physical snapshot stream into a directory alongside the current database: unpacks it, verifies it, runs `mariadb-backup
-/// --prepare` and leaves it ready for `SnapshotFiles.swap()`.
+/// Restores a physical snapshot stream into a directory alongside the current database: unpacks it, verifies it, runs
+/// `mariadb-backup --prepare` and leaves it ready for `SnapshotFiles.installIncoming()`.
 ///
-/// An instance is single-use: call `start()`, `give()` for each piece, then `finish()`, or `cancel()` at any time. Pieces are buffered in
-/// memory until they are reported as `taken`, so the caller must apply backpressure. All work runs on a dedicated thread.
+/// An instance is single-use: call `start()`, `receive()` for each piece, then `finish()`, or `cancel()` at any time. Pieces are buffered in
+/// memory until `consumedBytes` reports them, so the caller must apply backpressure. All work runs on a dedicated thread.
 package final class SnapshotRestore: Sendable {
     package enum Event: Sendable, Equatable {
-        /// The total number of bytes consumed so far.
+        /// The total so far, counted from the start of the stream.
         case taken(UInt64)
         /// The stream is unpacked and verified, and `mariadb-backup --prepare` is running.
         case preparing
@@ -26,8 +26,8 @@ package final class SnapshotRestore: Sendable {
     }
 
     private static let pipeBytes: Int32 = 1 << 20
-    /// The number of bytes after which writeback is started. The kernel would start much later, and the final sync would wait for all the
-    /// data. The interval grows with the number of files, because each round visits all of them.
+    /// The number of bytes after which writeback is started. Otherwise the kernel would start much later, and the final sync would wait for all
+    /// the data. The interval grows with the number of files, because each round visits all of them.
     private static let writeOutBytes: UInt64 = 64 << 20
     private static let writeOutBytesPerFile: UInt64 = 64 << 10
 

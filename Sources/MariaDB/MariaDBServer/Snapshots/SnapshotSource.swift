@@ -17,7 +17,7 @@ package struct SnapshotSourceOptions: Sendable {
     /// An account with all privileges.
     package var login: ServerLogin
     package var kind = Kind.physical
-    /// A replica's position is exact only while it applies nothing, so mariadb-backup stops the apply thread and restarts it at the end.
+    /// A replica's position is exact only while it applies nothing. If true, mariadb-backup stops the apply thread and restarts it at the end.
     package var isReplica = false
     /// The number of files that are copied concurrently.
     package var parallel = 2
@@ -31,14 +31,14 @@ package struct SnapshotSourceOptions: Sendable {
 /// Streams a snapshot of the running server. A physical snapshot (mariadb-backup) is consistent as of the end of the copy, and a logical
 /// one (mariadb-dump) as of its start.
 ///
-/// An instance is single-use: call `start()`, then `next()` for each piece until `finished` or `failed`. Pieces are read on demand, so a
-/// slow consumer blocks the program on its pipe. All work runs on a dedicated thread. Releasing the instance kills the program.
+/// An instance is single-use: call `start()`, then `requestNextPiece()` until `finished` or `failed`. Pieces are read on demand, so a slow
+/// consumer blocks the program on its pipe. All work runs on a dedicated thread. Releasing the instance kills the program.
 /// Sources: https://mariadb.com/kb/en/mariabackup/ https://mariadb.com/kb/en/mariadb-dump/
 package final class SnapshotSource: Sendable {
     package enum Event: Sendable, Equatable {
-        /// The response to one `next()`. Never empty.
+        /// The response to one `requestNextPiece()`. Never empty.
         case piece([UInt8])
-        /// The response to the last `next()`: the stream is complete and the program reported success.
+        /// The response to the last `requestNextPiece()`: the stream is complete and the program reported success.
         case finished(SnapshotSummary)
         /// No further events follow.
         case failed(MariaDBServerError)
@@ -80,7 +80,6 @@ package final class SnapshotSource: Sendable {
         }
     }
 
-    /// Requests one more event.
     package func next() { asked.make() }
 
     /// Aborts the snapshot. An event that is already in flight may still be reported.
@@ -159,7 +158,7 @@ package final class SnapshotSource: Sendable {
                         break fill
                     }
                 }
-                // The caller answers this request with the final event.
+                // The stream has ended. `run()` answers this last request with the `finished` or `failed` event.
                 if filled == 0, isOver { return total }
                 let piece = UnsafeRawBufferPointer(rebasing: buffer[..<filled])
                 digest.update(piece)
