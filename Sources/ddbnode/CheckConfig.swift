@@ -21,16 +21,16 @@ struct CheckConfig: ParsableCommand {
 
     func run() throws {
         let settings = try loadSettings(file: file, flags: node.flags)
-        guard settings.database.unsupportedOptions.isEmpty else {
-            for problem in settings.database.unsupportedOptions { printError("\(file): \(problem)") }
-            throw ExitStatus.misuse
+        guard settings.database.unsupportedOptionWarnings.isEmpty else {
+            for problem in settings.database.unsupportedOptionWarnings { printError("\(file): \(problem)") }
+            throw ExitStatus.usageError
         }
         switch DatabaseOptionCheck(settings.database) {
         case .accepted: break
         case .unchecked(let reason): printError("warning: database.options were not checked: \(reason)")
         case .rejected(let errors):
             for error in errors { printError("\(file): database.options: \(error); `mariadbd --verbose --help` lists the options and their values") }
-            throw ExitStatus.misuse
+            throw ExitStatus.usageError
         }
         for warning in settings.warnings { printError("warning: \(warning)") }
         print("\(file): ok\n\n\(settings.summary)")

@@ -51,12 +51,12 @@ struct ConsoleCommand: ParsableCommand {
         var options = ConsoleOptions(place: place ?? .address(NodeAddress(host: "127.0.0.1", port: 7001)))
         options.statements = statements
         options.format = format
-        options.goesOn = force
-        options.onMaster = onMaster
+        options.continuesAfterError = force
+        options.connectsToMaster = onMaster
         options.user = user
         options.password = try passwordFile.map(readPassword)
-        options.tls = try encryption.read()
-        throw ExitStatus.ended(runConsole(options))
+        options.tls = try encryption.makeConsoleTLS()
+        throw ExitStatus.subcommandExit(runConsole(options))
     }
 }
 
@@ -81,6 +81,6 @@ func readPassword(from path: String) throws -> String {
         return password
     } catch {
         printError("--password-file: \(error)")
-        throw ExitStatus.misuse
+        throw ExitStatus.usageError
     }
 }

@@ -66,8 +66,8 @@ struct DDBNode: ParsableCommand {
         let settings = try loadSettings(file: file, flags: flags)
         let again: @Sendable () -> Result<NodeSettings, ConfigProblems> = { NodeSettings.load(file: file, flags: flags) }
         let wantsConsole = !noConsole && isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1
-        if wantsConsole { LogWriter.standardError.share { PromptLine.shared.writeAbove($0) } }
-        runNode(settings, reload: file == nil ? nil : again, interrupted: { PromptLine.shared.interrupt() }) { place in
+        if wantsConsole { LogWriter.standardError.shareTerminal { PromptLine.shared.printAbovePrompt($0) } }
+        runNode(settings, reload: file == nil ? nil : again, interrupted: { PromptLine.shared.handleInterrupt() }) { place in
             if wantsConsole { openConsole(place) }
         }
     }
@@ -76,17 +76,17 @@ struct DDBNode: ParsableCommand {
 /// Starts the console of a node that runs in a terminal. It needs its own thread, because it blocks on input.
 private func openConsole(_ place: NodeEndpoint) {
     let options = ConsoleOptions(place: place, insideNode: true)
-    guard let error = SystemThread.run({ _ = runConsole(options) }) else { return }
+    guard let error = SystemThread.spawn({ _ = runConsole(options) }) else { return }
     LogWriter.standardError.write("ddbnode: cannot start the console: \(String(cString: strerror(error)))\n")
 }
 
 /// Loads the settings. If they are invalid, prints all errors to standard error and throws.
-func loadSettings(file: String?, flags: Flags) throws(ExitStatus) -> NodeSettings {
+func loadSettings(file: String?, flags: CommandLineFlags) throws(ExitStatus) -> NodeSettings {
     switch NodeSettings.load(file: file, flags: flags) {
     case .success(let settings):
         return settings
     case .failure(let problems):
         printError(problems.description)
-        throw .misuse
+        throw .usageError
     }
 }

@@ -4,15 +4,15 @@ import SystemIO
 enum ExitStatus: Error {
     case success
     /// The command line or configuration is invalid, and nothing was started.
-    case misuse
+    case usageError
     /// A subcommand finished with its own exit code.
-    case ended(Int32)
+    case subcommandExit(Int32)
 
     var code: Int32 {
         switch self {
         case .success: 0
-        case .misuse: 2
-        case .ended(let code): code
+        case .usageError: 2
+        case .subcommandExit(let code): code
         }
     }
 }

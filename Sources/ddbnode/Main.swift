@@ -12,18 +12,18 @@ enum Main {
         } catch let status as ExitStatus {
             exit(status.code)
         } catch {
-            end(with: error)
+            printMessageAndExit(with: error)
         }
     }
 
     /// Exits after printing help or the version to standard output, or a usage error to standard error.
-    private static func end(with error: any Error) -> Never {
+    private static func printMessageAndExit(with error: any Error) -> Never {
         let explanation = DDBNode.fullMessage(for: error)
         if DDBNode.exitCode(for: error).isSuccess {
             print(explanation)
             exit(ExitStatus.success.code)
         }
         printError(explanation)
-        exit(ExitStatus.misuse.code)
+        exit(ExitStatus.usageError.code)
     }
 }

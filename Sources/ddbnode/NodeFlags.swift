@@ -35,15 +35,15 @@ struct NodeFlags: ParsableArguments {
     @Option(help: ArgumentHelp("text or json (default: text).", valueName: "format"))
     var logFormat: String?
 
-    var flags: Flags {
-        var flags = Flags()
+    var flags: CommandLineFlags {
+        var flags = CommandLineFlags()
         flags.role = role
-        flags.master = master
-        flags.listen = listen
-        flags.mysqlListen = mysqlListen
-        flags.httpListen = httpListen
-        flags.data = data
-        flags.id = id
+        flags.masterAddress = master
+        flags.listenAddress = listen
+        flags.mysqlListenAddress = mysqlListen
+        flags.httpListenAddress = httpListen
+        flags.dataDirectory = data
+        flags.nodeID = id
         flags.logLevel = logLevel
         flags.logFormat = logFormat
         return flags

@@ -36,29 +36,29 @@ struct TLSOptions: ParsableArguments {
         }
     }
 
-    func read() throws -> ConsoleTLS? {
+    func makeConsoleTLS() throws -> ConsoleTLS? {
         guard tls || authorities != nil || certificate != nil || secretFile != nil else { return nil }
         var wanted = ConsoleTLS()
         if let secretFile {
-            do throws(SecretFile.Refusal) { wanted.secret = try SecretFile.read(secretFile).bytes } catch {
+            do throws(SecretFile.Refusal) { wanted.clusterSecret = try SecretFile.read(secretFile).bytes } catch {
                 printError("--secret-file: \(error)")
-                throw ExitStatus.misuse
+                throw ExitStatus.usageError
             }
         }
-        wanted.authorities = try authorities.map { try content($0, "--tls-authorities") }
+        wanted.caCertificates = try authorities.map { try readFile($0, "--tls-authorities") }
         if let certificate, let key {
-            wanted.identity = TLSIdentity(key: try content(key, "--tls-key"), certificates: try content(certificate, "--tls-certificate"))
+            wanted.identity = TLSIdentity(key: try readFile(key, "--tls-key"), certificates: try readFile(certificate, "--tls-certificate"))
         }
         return wanted
     }
 
-    private func content(_ path: String, _ option: String) throws -> [UInt8] {
+    private func readFile(_ path: String, _ option: String) throws -> [UInt8] {
         do throws(SystemError) {
             if let bytes = try FileIO.readAll(path, bytesMax: Self.fileBytesMax) { return bytes }
             printError("\(option): there is no file \(path)")
         } catch {
             printError("\(option): \(path) can't be read: \(error.reason)")
         }
-        throw ExitStatus.misuse
+        throw ExitStatus.usageError
     }
 }

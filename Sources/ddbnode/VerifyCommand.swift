@@ -44,8 +44,8 @@ struct VerifyCommand: ParsableCommand {
     func run() throws {
         var options = VerifyOptions(place: place, scope: scope ?? .all, format: format, user: user)
         if let passwordFile { options.password = try readPassword(from: passwordFile) }
-        options.tls = try encryption.read()
-        throw ExitStatus.ended(runVerify(options))
+        options.tls = try encryption.makeConsoleTLS()
+        throw ExitStatus.subcommandExit(runVerify(options))
     }
 }
 

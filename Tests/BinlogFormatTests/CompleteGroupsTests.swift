@@ -18,8 +18,8 @@ import Testing
         let all = try whole(bytes).groups.map(\.gtid)
         for cut in stride(from: 0, to: bytes.count, by: 37) {
             let first = try whole(bytes.prefix(cut))
-            #expect(first.end <= cut && first.groups.allSatisfy { $0.range.upperBound <= first.end })
-            let second = try whole(bytes.dropFirst(first.end))
+            #expect(first.consumedBytes <= cut && first.groups.allSatisfy { $0.range.upperBound <= first.consumedBytes })
+            let second = try whole(bytes.dropFirst(first.consumedBytes))
             #expect(first.groups.map(\.gtid) + second.groups.map(\.gtid) == all, "cut at \(cut)")
         }
     }
@@ -29,7 +29,7 @@ import Testing
         for group in try whole(bytes).groups {
             let alone = try whole(bytes.dropFirst(group.range.lowerBound).prefix(group.range.count))
             #expect(alone.groups.map(\.gtid) == [group.gtid])
-            #expect(alone.end == group.range.count)
+            #expect(alone.consumedBytes == group.range.count)
         }
     }
 

@@ -37,17 +37,17 @@ import Testing
         let event = try Array(#require(events(of: Golden.binlog("in-use")).first).event)
         let description = try description(event)
         #expect(description.serverVersion.hasPrefix("10.11."))
-        #expect(event[17] == 1 && description.served[17] == 0 && description.bytes == event)
-        #expect(description.served.withUnsafeBytes { verifyChecksum(event: $0, crc32) })
-        #expect(try self.description(description.served).served == description.served)
+        #expect(event[17] == 1 && description.bytesForNewReplica[17] == 0 && description.bytes == event)
+        #expect(description.bytesForNewReplica.withUnsafeBytes { verifyChecksum(event: $0, crc32) })
+        #expect(try self.description(description.bytesForNewReplica).bytesForNewReplica == description.bytesForNewReplica)
     }
 
     @Test func `a format description is served as the database itself would`() throws {
         let fromStart = try Golden.stream("stream-from-start")[1]
         let resumed = try Golden.stream("stream-resumed")[1]
         #expect(fromStart != resumed)
-        #expect(try description(fromStart).served == fromStart)
-        #expect(try description(fromStart).resumed(crc32) == resumed)
+        #expect(try description(fromStart).bytesForNewReplica == fromStart)
+        #expect(try description(fromStart).bytesForResumingReplica(crc32) == resumed)
     }
 
     @Test func `a format description that is damaged or can't be used is refused in words`() throws {
@@ -83,7 +83,7 @@ import Testing
 
     @Test func `a GTID event names its group and how it ends`() throws {
         let sequence = UInt64(1) << 40
-        let event = makeEvent(.gtid, server: 9, little(sequence) + little(UInt32(3)) + [GTIDEvent.standalone | GTIDEvent.ddl] + little(UInt64(0)))
+        let event = makeEvent(.gtid, server: 9, little(sequence) + little(UInt32(3)) + [GTIDEvent.standaloneFlag | GTIDEvent.ddlFlag] + little(UInt64(0)))
         let read = try event.withUnsafeBytes { try GTIDEvent(event: $0, header: #require(EventHeader($0))) }
         #expect(read.gtid == GTID(domain: 3, server: 9, sequence: sequence))
         #expect(read.isStandalone && read.isDDL)

@@ -43,7 +43,7 @@ import Testing
 
     @Test func `a standalone group ends with its first event that is more than preparation`() throws {
         let preparing: [EventType] = [.intvar, .rand, .userVar, .tableMap, .annotateRows, .beginLoadQuery, .appendBlock]
-        let group = [makeGTIDEvent(1, flags: GTIDEvent.standalone)] + preparing.map { makeEvent($0) }
+        let group = [makeGTIDEvent(1, flags: GTIDEvent.standaloneFlag)] + preparing.map { makeEvent($0) }
         let continued = [EventStep](repeating: .groupContinued, count: preparing.count)
         for end in [makeQuery("CREATE TABLE t (id INT)"), makeEvent(.executeLoadQuery), makeQuery("x", type: .queryCompressed)] {
             #expect(try steps(group + [end]) == [.groupBegan(one)] + continued + [.groupEnded(one)])
@@ -53,7 +53,7 @@ import Testing
     @Test(arguments: [EventType.writeRowsV1, .updateRowsV1, .deleteRowsV2, .writeRowsCompressedV1, .deleteRowsCompressedV2])
     func `a standalone group of rows ends with the statement's last rows`(type: EventType) throws {
         let table: [UInt8] = [1, 0, 0, 0, 0, 0]
-        let group = [makeGTIDEvent(1, flags: GTIDEvent.standalone), makeEvent(type, table + [0, 0]), makeEvent(type, table + [1, 0])]
+        let group = [makeGTIDEvent(1, flags: GTIDEvent.standaloneFlag), makeEvent(type, table + [0, 0]), makeEvent(type, table + [1, 0])]
         #expect(try steps(group) == [.groupBegan(one), .groupContinued, .groupEnded(one)])
     }
 
@@ -79,7 +79,7 @@ import Testing
         #expect(throws: BinlogError.outsideGroup(.query)) { try steps([makeQuery("INSERT")]) }
         #expect(throws: BinlogError.outsideGroup(.xid)) { try steps([makeGTIDEvent(1, flags: 0), makeEvent(.xid), makeEvent(.xid)]) }
         let unknown = EventType(rawValue: 250)
-        #expect(try steps([makeEvent(unknown, flags: EventHeader.ignorable)]) == [.ignored(unknown)])
+        #expect(try steps([makeEvent(unknown, flags: EventHeader.ignorableFlag)]) == [.ignored(unknown)])
     }
 
     @Test func `lost events are an error wherever they are reported`() throws {

@@ -33,8 +33,8 @@ import Testing
         let groups = try Golden.groups(name)
         let (summary, fault) = scan(file)
         #expect(fault == nil)
-        #expect(summary.first == groups.first?.gtid && summary.last == groups.last?.gtid && summary.openGroup == nil)
-        #expect(summary.runs.last == summary.last)
+        #expect(summary.firstGTID == groups.first?.gtid && summary.lastGTID == groups.last?.gtid && summary.openGroup == nil)
+        #expect(summary.lastGTIDPerServerRun.last == summary.lastGTID)
         #expect(summary.validBytes == UInt64(file.count) && summary.scannedBytes == summary.validBytes)
         #expect(summary.formatDescription?.serverVersion.hasPrefix("10.11.") == true)
         let before = groups[0].gtid.sequence - 1
@@ -60,7 +60,7 @@ import Testing
         var scanner = JournalScanner(checksum: crc32)
         for count in 0..<file.count {
             let summary = scanner.summary
-            #expect(summary.last == groups.last { $0.end <= count }?.gtid)
+            #expect(summary.lastGTID == groups.last { $0.end <= count }?.gtid)
             #expect(summary.validBytes == boundaries.last { $0 <= count }.map(UInt64.init))
             #expect(summary.scannedBytes == UInt64(count))
             try file[count..<count + 1].withUnsafeBytes { try scanner.scan($0) }
@@ -98,7 +98,7 @@ import Testing
         let query = makeQuery(String(repeating: "x", count: 100_000) + "COMMIT")
         var file = head + makeGTIDEvent(1, flags: 0) + rows + query + makeEvent(.xid)
         #expect(scan(file, chunks: { _ in 7_777 }).summary.validBytes == UInt64(file.count))
-        #expect(scan(file).summary.last == GTID(domain: 0, server: 1, sequence: 1))
+        #expect(scan(file).summary.lastGTID == GTID(domain: 0, server: 1, sequence: 1))
         let offset = head.count + makeGTIDEvent(1, flags: 0).count
         file[offset + rows.count - 5] ^= 1
         #expect(scan(file, chunks: { _ in 7_777 }).fault == JournalFault(error: .badChecksum, offset: UInt64(offset)))
@@ -106,18 +106,18 @@ import Testing
 
     @Test func `it tells the last whole transaction of each writer in turn`() throws {
         func group(_ server: UInt32, _ sequence: UInt64) throws -> [UInt8] {
-            try #require(EpochMarker.group(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: crc32))
+            try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: crc32))
         }
         let head = try Array(Golden.binlog("in-use")[..<256])
         let groups = try [(1, 1), (1, 2), (258, 3), (1, 4), (1, 5), (515, 6)].map { try group($0, $1) }
         let file = head + groups.flatMap { $0 }
-        #expect(scan(file).summary.runs.map { "\($0)" } == ["0-1-2", "0-258-3", "0-1-5", "0-515-6"])
-        #expect(scan(file.dropLast(), chunks: { _ in 11 }).summary.runs.map { "\($0)" } == ["0-1-2", "0-258-3", "0-1-5"])
+        #expect(scan(file).summary.lastGTIDPerServerRun.map { "\($0)" } == ["0-1-2", "0-258-3", "0-1-5", "0-515-6"])
+        #expect(scan(file.dropLast(), chunks: { _ in 11 }).summary.lastGTIDPerServerRun.map { "\($0)" } == ["0-1-2", "0-258-3", "0-1-5"])
     }
 
     @Test func `a transaction that is not the next one is damage, be it within the file or behind its head`() throws {
         func group(_ server: UInt32, _ sequence: UInt64) throws -> [UInt8] {
-            try #require(EpochMarker.group(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: crc32))
+            try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: crc32))
         }
         let head = try Array(Golden.binlog("in-use")[..<256])
         let list = ArtificialEvent.gtidList([GTID(domain: 0, server: 1, sequence: 6)], serverID: 1, checksum: crc32)
@@ -126,7 +126,7 @@ import Testing
         let within = scan(head + list + one + far)
         let gap = BinlogError.gap(GTID(domain: 0, server: 258, sequence: 9), after: Position(GTID("0-1-7")))
         #expect(within.fault == JournalFault(error: gap, offset: UInt64(head.count + list.count + one.count)))
-        #expect(within.summary.last == GTID("0-1-7") && within.summary.validBytes == within.fault?.offset)
+        #expect(within.summary.lastGTID == GTID("0-1-7") && within.summary.validBytes == within.fault?.offset)
         #expect(scan(head + list + next).fault?.error == .gap(GTID(domain: 0, server: 258, sequence: 8), after: Position(GTID("0-1-6"))))
         #expect(scan(head + far).fault == nil, "where nothing tells what came before")
     }

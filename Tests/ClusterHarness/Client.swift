@@ -63,7 +63,7 @@ package final class Client: Requester {
     /// Longer than a node takes to say that it can't tell (`replication.ackTimeoutMs`, `failover.clientWaitMs`).
     package static let replySecondsMax = 8
 
-    private static let context = Result { () throws(TransportError) in try TLSContext.toServer() }
+    private static let context = Result { () throws(TransportError) in try TLSContext.forOutgoingToServer() }
 
     private let descriptor: Int32
     private let transport: BlockingTransport
@@ -71,7 +71,7 @@ package final class Client: Requester {
     private var chunk = [UInt8](repeating: 0, count: BlockingTransport.chunkBytesMax)
 
     package init(_ address: NodeAddress, secondsMax: Int = replySecondsMax) throws(NoReply) {
-        transport = BlockingTransport(try Self.secure { try Self.context.get().transport() })
+        transport = BlockingTransport(try Self.secure { try Self.context.get().makeTransport() })
         descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw .ofCall("socket") }
         // Bounds connect() as well.
@@ -79,8 +79,8 @@ package final class Client: Requester {
         // Whole by now, it is closed as any.
         guard Self.connect(descriptor, address) else { throw .ofCall("connect") }
         Self.limit(descriptor, seconds: secondsMax)
-        try write(try Self.secure(transport.begin))
-        while !transport.isReady { try receive() }
+        try write(try Self.secure(transport.beginHandshake))
+        while !transport.isHandshakeComplete { try receive() }
     }
 
     private static func secure<Value>(_ step: () throws -> Value) throws(NoReply) -> Value {
@@ -122,7 +122,7 @@ package final class Client: Requester {
         while !isOver(try event()) {}
     }
 
-    private func send(_ bytes: [UInt8]) throws(NoReply) { try write(try Self.secure { try transport.sealed(bytes) }) }
+    private func send(_ bytes: [UInt8]) throws(NoReply) { try write(try Self.secure { try transport.encrypt(bytes) }) }
 
     private func write(_ bytes: [UInt8]) throws(NoReply) {
         var rest = bytes[...]
@@ -150,8 +150,8 @@ package final class Client: Requester {
         if count < 0, errno == EINTR { return }
         guard count != 0 else { throw NoReply(explanation: "the connection was closed") }
         guard count > 0 else { throw .ofCall("recv") }
-        let opened = try Self.secure { try transport.open(chunk[..<count]) }
-        try write(opened.answer)
-        opened.bytes.withUnsafeBytes { reader.append($0) }
+        let opened = try Self.secure { try transport.decrypt(chunk[..<count]) }
+        try write(opened.replyRecords)
+        opened.plaintext.withUnsafeBytes { reader.append($0) }
     }
 }

@@ -100,7 +100,7 @@ import Testing
     @Test func `every forwarded request is understood and written the same way`() throws {
         #expect(ForwardingGreeting.version == 5)
         for (name, packed) in try bytes("forwarded-requests.txt") {
-            #expect(ClientRequest(packed: packed)?.packed == packed, "\(name)")
+            #expect(ClientRequest(packed: packed)?.packedBody == packed, "\(name)")
         }
     }
 
@@ -115,14 +115,14 @@ import Testing
         func stored(_ name: String) throws -> String {
             String(try String(contentsOf: Self.golden.appending(path: "data/\(name)"), encoding: .utf8).drop { $0 != "\n" }.dropFirst())
         }
-        let state = try #require(try NodeDirectory.stored(in: copy.path)).0
+        let state = try #require(try NodeDirectory.readStoredState(in: copy.path)).0
         #expect(state.text == (try stored("node.state")))
         #expect(state.hardState == HardState(epoch: Epoch(rawValue: 2), votedFor: NodeID(rawValue: 2)))
         let members = try Membership(path: copy.path + "/members", own: NodeIdentity(id: state.id, uuid: state.uuid, isWitness: false))
         #expect(members.text == (try stored("members")))
         #expect(members.configuration.voters.count == 3)
         let (_, index) = try JournalFiles.open(directory: copy.path + "/journal", segmentBytes: 1 << 20, isMarked: true)
-        #expect(index.first == Position(GTID("0-258-8")))
-        #expect(index.last == Position(GTID("0-258-9")))
+        #expect(index.startsAfter == Position(GTID("0-258-8")))
+        #expect(index.lastPosition == Position(GTID("0-258-9")))
     }
 }

@@ -6,8 +6,8 @@ import Testing
     @Test func `voters and witnesses make the majority, learners don't`() {
         let mixed = Configuration(
             stamp: configuration([]).stamp, members: [member(4, .learner), member(3, .witness), member(2), member(1)])
-        #expect(mixed.voters == [node(1), node(2), node(3)] && mixed.holders == [node(1), node(2)])
-        #expect(mixed.majority == 2)
+        #expect(mixed.voters == [node(1), node(2), node(3)] && mixed.dataVoters == [node(1), node(2)])
+        #expect(mixed.majoritySize == 2)
         #expect(mixed.isMajority([node(1), node(3)]) && !mixed.isMajority([node(1), node(4)]))
         #expect(!Configuration.unknown.isMajority([]))
     }
@@ -32,12 +32,12 @@ import Testing
     private let marker = at(2, 1, 10)
 
     private func begun() -> (Reconfiguration, [Reconfiguration.Action]) {
-        Reconfiguration.begun(own: node(1), epoch: epoch(2), marker: marker, configuration: configuration([1, 2, 3], 1, 4))
+        Reconfiguration.start(own: node(1), epoch: epoch(2), marker: marker, configuration: configuration([1, 2, 3], 1, 4))
     }
 
     private func quorum(_ acked: Position? = nil) -> QuorumTracker {
         var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2), node(3)], copies: 2, watermark: .start, epochStart: 10)
-        _ = quorum.ownIsDurable(to: at(2, 1, 20))
+        _ = quorum.masterSynced(to: at(2, 1, 20))
         if let acked { _ = quorum.acked(by: node(2), to: acked) }
         return quorum
     }
@@ -53,22 +53,22 @@ import Testing
 
     @Test func `a change waits for the present one, for the epoch and for the log`() {
         var (machine, _) = begun()
-        machine.installed(by: node(1), machine.configuration.stamp)
-        #expect(machine.refusal(quorum(marker)) == .notInstalled)
-        machine.installed(by: node(2), configuration([], 1, 4).stamp)
-        #expect(machine.refusal(quorum(marker)) == .notInstalled, "another stamp")
-        machine.installed(by: node(2), machine.configuration.stamp)
-        #expect(machine.refusal(quorum()) == .epochNotCommitted)
-        #expect(machine.refusal(quorum(marker)) == nil)
+        machine.recordInstallation(by: node(1), machine.configuration.stamp)
+        #expect(machine.reasonToWait(quorum(marker)) == .notInstalled)
+        machine.recordInstallation(by: node(2), configuration([], 1, 4).stamp)
+        #expect(machine.reasonToWait(quorum(marker)) == .notInstalled, "another stamp")
+        machine.recordInstallation(by: node(2), machine.configuration.stamp)
+        #expect(machine.reasonToWait(quorum()) == .epochNotCommitted)
+        #expect(machine.reasonToWait(quorum(marker)) == nil)
     }
 
     @Test func `the new quorum must hold what the old one committed`() throws {
         var (machine, _) = begun()
-        for number in [1, 2] as [UInt32] { machine.installed(by: node(number), machine.configuration.stamp) }
+        for number in [1, 2] as [UInt32] { machine.recordInstallation(by: node(number), machine.configuration.stamp) }
         var counted = quorum(marker)
         _ = try machine.propose(four(.learner), quorum: counted, logEnd: at(2, 1, 20))
-        for number in [1, 2] as [UInt32] { machine.installed(by: node(number), machine.configuration.stamp) }
-        #expect(machine.refusal(counted) == .logNotCommitted)
+        for number in [1, 2] as [UInt32] { machine.recordInstallation(by: node(number), machine.configuration.stamp) }
+        #expect(machine.reasonToWait(counted) == .logNotCommitted)
         #expect(throws: Reconfiguration.Refusal.logNotCommitted) { try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) }
         _ = counted.acked(by: node(3), to: at(2, 1, 20))
         #expect(throws: Reconfiguration.Refusal.learnerBehind(node(4))) { try machine.propose(four(), quorum: counted, logEnd: at(2, 1, 20)) }
@@ -79,9 +79,9 @@ import Testing
 
     /// Of these, all of which have it.
     private func begun(_ members: [Member]) -> Reconfiguration {
-        var (machine, _) = Reconfiguration.begun(
+        var (machine, _) = Reconfiguration.start(
             own: node(1), epoch: epoch(2), marker: marker, configuration: Configuration(stamp: configuration([]).stamp, members: members))
-        for member in members { machine.installed(by: member.id, machine.configuration.stamp) }
+        for member in members { machine.recordInstallation(by: member.id, machine.configuration.stamp) }
         return machine
     }
 
@@ -90,7 +90,7 @@ import Testing
         let counted = quorum(marker)
         for other in [[member(1), member(3, .witness)], [member(1), member(2), member(3)], members + [member(4)]] {
             var machine = begun(members)
-            #expect(throws: Reconfiguration.Refusal.witnessCounts) { try machine.propose(other, quorum: counted, logEnd: marker) }
+            #expect(throws: Reconfiguration.Refusal.blockedByWitness) { try machine.propose(other, quorum: counted, logEnd: marker) }
         }
         var machine = begun(members)
         #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) {
@@ -104,7 +104,7 @@ import Testing
         var two = begun([member(1), member(2)])
         #expect(throws: Never.self) { try two.propose([member(1), member(2), member(4, .witness)], quorum: counted, logEnd: marker) }
         var three = begun([member(1), member(2), member(3)])
-        #expect(throws: Reconfiguration.Refusal.witnessNeedsEven) { try three.propose(four(.witness), quorum: counted, logEnd: marker) }
+        #expect(throws: Reconfiguration.Refusal.witnessNeedsEvenVoters) { try three.propose(four(.witness), quorum: counted, logEnd: marker) }
     }
 
     @Test func `a witness goes when each majority of the others meets the in-sync set`() {
@@ -122,7 +122,7 @@ import Testing
 
     @Test func `more than one voter at a time is refused, and so is none`() {
         var (machine, _) = begun()
-        for number in [1, 2] as [UInt32] { machine.installed(by: node(number), machine.configuration.stamp) }
+        for number in [1, 2] as [UInt32] { machine.recordInstallation(by: node(number), machine.configuration.stamp) }
         let counted = quorum(marker)
         #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) { try machine.propose([member(1)], quorum: counted, logEnd: marker) }
         #expect(throws: Reconfiguration.Refusal.moreThanOneVoter) {

@@ -13,7 +13,7 @@ private struct Voter {
         election = Election(own: node(number), hardState: hard, electionTimeoutMs: timeoutMs, seed: UInt64(number), nowMs: 0)
     }
 
-    mutating func tick(_ nowMs: Int) -> [Election.Action] { election.ticked(nowMs: nowMs, standing: standing) }
+    mutating func tick(_ nowMs: Int) -> [Election.Action] { election.checkTimeouts(nowMs: nowMs, standing: standing) }
 
     mutating func asked(
         _ kind: VoteRequest.Kind = .vote, by candidate: UInt32 = 2, in asked: UInt64 = 2, logEnd: (UInt64, UInt64) = (1, 10), version: UInt64 = 1,
@@ -114,12 +114,12 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 
     @Test func `while a leader is heard nobody gets a vote, but in a switch`() {
         var voter = Voter()
-        _ = voter.election.heardLeader(node(3), epoch: epoch(2), nowMs: 100)
+        _ = voter.election.recordLeaderContact(node(3), epoch: epoch(2), nowMs: 100)
         #expect(voter.asked(in: 3, nowMs: 1099) == [reply(3, 2, false)])
         #expect(voter.asked(.preVote, in: 3, nowMs: 1099) == [reply(3, 2, false, isPreVote: true)])
         #expect(voter.asked(.handOver, in: 3, nowMs: 1099).last == reply(3, 3, true))
         var later = Voter()
-        _ = later.election.heardLeader(node(3), epoch: epoch(2), nowMs: 100)
+        _ = later.election.recordLeaderContact(node(3), epoch: epoch(2), nowMs: 100)
         #expect(later.asked(in: 3, nowMs: 1100).last == reply(3, 3, true))
     }
 
@@ -163,13 +163,13 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `a node that can't apply stands when all others had their turn, and then like any other`() {
         var one = Voter()
         one.standing = VoterState(logEnd: one.standing.logEnd, configuration: one.standing.configuration, isElectable: true, campaignsLast: true)
-        _ = one.election.heardLeader(node(3), epoch: epoch(1), nowMs: 100)
-        #expect(one.tick(one.election.dueMs) == [.follow(leader: nil, epoch(1))])
-        #expect(one.election.dueMs >= 100 + 2 * timeoutMs)
-        #expect(one.asked(.preVote, nowMs: one.election.dueMs) == [reply(2, 1, true, isPreVote: true)], "others have its vote")
-        #expect(one.tick(one.election.dueMs) == requests(.preVote, 2))
-        #expect(one.tick(one.election.dueMs) == requests(.preVote, 2), "it may be the one that has all")
-        _ = one.election.heardLeader(node(3), epoch: epoch(1), nowMs: 9000)
+        _ = one.election.recordLeaderContact(node(3), epoch: epoch(1), nowMs: 100)
+        #expect(one.tick(one.election.electionDeadlineMs) == [.follow(leader: nil, epoch(1))])
+        #expect(one.election.electionDeadlineMs >= 100 + 2 * timeoutMs)
+        #expect(one.asked(.preVote, nowMs: one.election.electionDeadlineMs) == [reply(2, 1, true, isPreVote: true)], "others have its vote")
+        #expect(one.tick(one.election.electionDeadlineMs) == requests(.preVote, 2))
+        #expect(one.tick(one.election.electionDeadlineMs) == requests(.preVote, 2), "it may be the one that has all")
+        _ = one.election.recordLeaderContact(node(3), epoch: epoch(1), nowMs: 9000)
         #expect(one.tick(12000) == [.follow(leader: nil, epoch(1))])
     }
 
@@ -187,8 +187,8 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `a round without result is tried again within the timeout`() {
         var one = Voter()
         _ = one.tick(2000)
-        #expect((2500..<3000).contains(one.election.dueMs))
-        #expect(one.tick(one.election.dueMs) == requests(.preVote, 2), "no epoch was spent")
+        #expect((2500..<3000).contains(one.election.electionDeadlineMs))
+        #expect(one.tick(one.election.electionDeadlineMs) == requests(.preVote, 2), "no epoch was spent")
     }
 
     @Test func `votes that were counted by another configuration elect nobody`() {
@@ -221,7 +221,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.tick(2000)
         _ = one.answered(by: 2, granted(2, isPreVote: true, own: 1))
-        #expect(one.election.heardLeader(node(3), epoch: epoch(2), nowMs: 2010) == [.follow(leader: node(3), epoch(2))])
+        #expect(one.election.recordLeaderContact(node(3), epoch: epoch(2), nowMs: 2010) == [.follow(leader: node(3), epoch(2))])
         #expect(one.answered(by: 2, granted(2)) == [])
     }
 
@@ -245,41 +245,41 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
 @Suite struct FollowerTests {
     @Test func `heartbeats put the election off`() {
         var one = Voter()
-        #expect(one.election.heardLeader(node(2), epoch: epoch(1), nowMs: 900) == [.follow(leader: node(2), epoch(1))])
-        #expect(one.election.heardLeader(node(2), epoch: epoch(1), nowMs: 1800) == [])
+        #expect(one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 900) == [.follow(leader: node(2), epoch(1))])
+        #expect(one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 1800) == [])
         #expect(one.tick(2799) == [])
         #expect(one.tick(3800) == [.follow(leader: nil, epoch(1))] + requests(.preVote, 2))
     }
 
     @Test func `a leader of an earlier epoch is nobody`() {
         var one = Voter(hard: HardState(epoch: epoch(4)))
-        #expect(one.election.heardLeader(node(2), epoch: epoch(3), nowMs: 10) == [])
+        #expect(one.election.recordLeaderContact(node(2), epoch: epoch(3), nowMs: 10) == [])
         #expect(one.election.leader == nil)
     }
 
     @Test func `a leader of a later epoch is remembered on disk first`() {
         var one = Voter()
         #expect(
-            one.election.heardLeader(node(2), epoch: epoch(5), nowMs: 10) == [
+            one.election.recordLeaderContact(node(2), epoch: epoch(5), nowMs: 10) == [
                 .persist(HardState(epoch: epoch(5))), .follow(leader: nil, epoch(5)), .follow(leader: node(2), epoch(5)),
             ])
     }
 
     @Test func `a leader that is gone is replaced after a short pause`() {
         var one = Voter()
-        _ = one.election.heardLeader(node(2), epoch: epoch(1), nowMs: 100)
-        #expect(one.election.leaderGone(node(3), nowMs: 150) == [], "not the leader")
-        #expect(one.election.leaderGone(node(2), nowMs: 200) == [.follow(leader: nil, epoch(1))])
-        #expect((200..<325).contains(one.election.dueMs))
+        _ = one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 100)
+        #expect(one.election.leaderDisconnected(node(3), nowMs: 150) == [], "not the leader")
+        #expect(one.election.leaderDisconnected(node(2), nowMs: 200) == [.follow(leader: nil, epoch(1))])
+        #expect((200..<325).contains(one.election.electionDeadlineMs))
         #expect(one.asked(nowMs: 200).last == reply(2, 2, true), "and others may have the vote")
     }
 
     @Test func `a leader asks one to stand at once`() {
         var one = Voter()
-        #expect(one.election.timeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing) == [], "it is not the leader")
-        _ = one.election.heardLeader(node(2), epoch: epoch(1), nowMs: 100)
+        #expect(one.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing) == [], "it is not the leader")
+        _ = one.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 100)
         #expect(
-            one.election.timeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing)
+            one.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing)
                 == [.follow(leader: nil, epoch(1)), .persist(HardState(epoch: epoch(2), votedFor: node(1)))] + requests(.handOver, 2))
     }
 }
@@ -289,7 +289,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         #expect(one.win() == [.lead(epoch(2))])
         #expect(one.tick(3000) == [])
-        one.election.heard(from: node(3), sentMs: 2500)
+        one.election.recordHeartbeatAck(from: node(3), sentMs: 2500)
         #expect(one.tick(3500) == [])
         #expect(one.tick(3501) == [.stopLeading(epoch(2), .quorumLost)])
     }
@@ -300,7 +300,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         one.election.leadUnelected(nowMs: 0)
         #expect(one.tick(5000) == [], "the first look at three voters")
         #expect(one.tick(6000) == [])
-        one.election.heard(from: node(2), sentMs: 5900)
+        one.election.recordHeartbeatAck(from: node(2), sentMs: 5900)
         one.standing = VoterState(logEnd: one.standing.logEnd, configuration: configuration([1, 2, 3, 4]), isElectable: true)
         #expect(one.tick(6901) == [], "now two must answer")
         #expect(one.tick(7901) == [])
@@ -310,10 +310,10 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `what counts is when the answered heartbeat was sent`() {
         var one = Voter()
         _ = one.win()
-        one.election.heard(from: node(3), sentMs: 2100)
-        one.election.heard(from: node(2), sentMs: 2050)
-        one.election.heard(from: node(3), sentMs: 2020)
-        one.election.heard(from: node(9), sentMs: 2900)
+        one.election.recordHeartbeatAck(from: node(3), sentMs: 2100)
+        one.election.recordHeartbeatAck(from: node(2), sentMs: 2050)
+        one.election.recordHeartbeatAck(from: node(3), sentMs: 2020)
+        one.election.recordHeartbeatAck(from: node(9), sentMs: 2900)
         #expect(one.tick(3100) == [])
         #expect(one.tick(3101) == [.stopLeading(epoch(2), .quorumLost)], "strangers don't count")
     }
@@ -321,9 +321,9 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
     @Test func `a later epoch in any message ends the lead`() {
         var one = Voter()
         _ = one.win()
-        #expect(one.election.saw(epoch(2), nowMs: 2010) == [])
+        #expect(one.election.observeEpoch(epoch(2), nowMs: 2010) == [])
         #expect(
-            one.election.saw(epoch(3), nowMs: 2010) == [
+            one.election.observeEpoch(epoch(3), nowMs: 2010) == [
                 .stopLeading(epoch(2), .newerEpoch(epoch(3))), .persist(HardState(epoch: epoch(3))), .follow(leader: nil, epoch(3)),
             ])
     }
@@ -332,7 +332,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.win()
         #expect(one.asked(in: 3, nowMs: 2010) == [reply(3, 2, false)])
-        #expect(one.election.handOver(to: node(2)) == [.send(.timeoutNow(epoch(2)), to: node(2))])
+        #expect(one.election.transferLeadership(to: node(2)) == [.send(.timeoutNow(epoch(2)), to: node(2))])
         let actions = one.asked(.handOver, in: 3, nowMs: 2010)
         #expect(actions.first == .stopLeading(epoch(2), .newerEpoch(epoch(3))))
         #expect(actions.last == reply(3, 3, true))
@@ -342,13 +342,13 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.win()
         #expect(one.election.resign(.databaseFailed, nowMs: 2100) == [.stopLeading(epoch(2), .databaseFailed)])
-        #expect((4100..<5100).contains(one.election.dueMs))
+        #expect((4100..<5100).contains(one.election.electionDeadlineMs))
         #expect(one.election.resign(.databaseFailed, nowMs: 2100) == [])
     }
 
     @Test func `two leaders of one epoch are none`() {
         var one = Voter()
         _ = one.win()
-        #expect(one.election.heardLeader(node(2), epoch: epoch(2), nowMs: 2010) == [.stopLeading(epoch(2), .otherLeader(node(2)))])
+        #expect(one.election.recordLeaderContact(node(2), epoch: epoch(2), nowMs: 2010) == [.stopLeading(epoch(2), .otherLeader(node(2)))])
     }
 }

@@ -12,7 +12,7 @@ import Testing
     }
 
     @Test func `what the log was cut by is taken back`() {
-        #expect(InDoubtWrites(upTo: at(1, 1, 12), history(10), .upTo(at(2, 2, 20))) == .takenBack)
+        #expect(InDoubtWrites(upTo: at(1, 1, 12), history(10), .upTo(at(2, 2, 20))) == .rolledBack)
     }
 
     @Test func `what the log has waits until enough nodes hold it`() {

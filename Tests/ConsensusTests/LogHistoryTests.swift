@@ -41,24 +41,24 @@ private func history(_ entries: [(UInt64, UInt32, UInt64)], isComplete: Bool = t
 
     @Test func `it is cut with the log and grows with it`() {
         var cut = leader
-        cut.cut(to: at(2, 2, 12))
+        cut.truncate(to: at(2, 2, 12))
         #expect(cut.end == at(2, 2, 12) && cut.runs.count == 2)
-        cut.cut(to: at(1, 1, 10))
+        cut.truncate(to: at(1, 1, 10))
         #expect(cut == history([(1, 1, 10)]))
         cut.append(gtid(5, 1, 11))
         #expect(cut.end == at(5, 1, 11))
-        cut.cut(to: .start)
+        cut.truncate(to: .start)
         #expect(cut == history([]))
     }
 
     @Test func `a list of GTIDs in any order gives it, and it gives one in order`() {
         let state = ["0-258-15", "1-9-77", "0-1-10", "0-771-20"].compactMap { GTID($0) }
         let found = LogHistory(state: state)
-        #expect(found.state == ["0-1-10", "0-258-15", "0-771-20"].compactMap { GTID($0) } && !found.isComplete)
+        #expect(found.gtidState == ["0-1-10", "0-258-15", "0-771-20"].compactMap { GTID($0) } && !found.isComplete)
         #expect(LogHistory(state: []) == LogHistory(isComplete: true))
-        #expect(LogHistory(state: leader.state).runs == leader.runs)
+        #expect(LogHistory(state: leader.gtidState).runs == leader.runs)
         let contradiction = ["0-1-10", "0-258-15", "0-771-15"].compactMap { GTID($0) }
-        #expect(LogHistory(state: contradiction).runs.map(\.last) == [15], "two writers of one place")
+        #expect(LogHistory(state: contradiction).runs.map(\.lastSequence) == [15], "two writers of one place")
     }
 
     @Test func `what is no log's history is refused`() {
@@ -81,27 +81,27 @@ private func history(_ entries: [(UInt64, UInt32, UInt64)], isComplete: Bool = t
 
     @Test func `nothing is applied before a leader says so, above the watermark, or off the disk`() {
         var limit = ApplyLimit()
-        #expect(limit.position(written: at(1, 1, 10), durable: at(1, 1, 10)) == .start)
-        #expect(limit.committed(.upTo(at(3, 2, 20)), applied: .start) == true)
-        #expect(limit.position(written: at(3, 2, 30), durable: at(1, 1, 10)) == at(1, 1, 10))
-        #expect(limit.position(written: at(3, 2, 30), durable: at(3, 2, 30)) == at(3, 2, 20))
-        #expect(limit.committed(.upTo(at(3, 2, 19)), applied: .start) == false, "a watermark never goes back")
-        #expect(limit.position(written: at(3, 2, 30), durable: at(3, 2, 30)) == at(3, 2, 20))
+        #expect(limit.lastApplicablePosition(written: at(1, 1, 10), durable: at(1, 1, 10)) == .start)
+        #expect(limit.raiseCommitLimit(.upTo(at(3, 2, 20)), applied: .start) == true)
+        #expect(limit.lastApplicablePosition(written: at(3, 2, 30), durable: at(1, 1, 10)) == at(1, 1, 10))
+        #expect(limit.lastApplicablePosition(written: at(3, 2, 30), durable: at(3, 2, 30)) == at(3, 2, 20))
+        #expect(limit.raiseCommitLimit(.upTo(at(3, 2, 19)), applied: .start) == false, "a watermark never goes back")
+        #expect(limit.lastApplicablePosition(written: at(3, 2, 30), durable: at(3, 2, 30)) == at(3, 2, 20))
     }
 
     @Test func `that one master's commits waited for nobody says nothing of what the next one sends`() {
         var limit = ApplyLimit()
-        #expect(limit.committed(.all, applied: .start) == true)
-        #expect(limit.position(written: at(1, 1, 10), durable: at(1, 1, 5)) == at(1, 1, 10))
+        #expect(limit.raiseCommitLimit(.all, applied: .start) == true)
+        #expect(limit.lastApplicablePosition(written: at(1, 1, 10), durable: at(1, 1, 5)) == at(1, 1, 10))
         limit.linkEnded(written: at(1, 1, 10))
-        #expect(limit.position(written: at(2, 2, 12), durable: at(2, 2, 12)) == at(1, 1, 10))
+        #expect(limit.lastApplicablePosition(written: at(2, 2, 12), durable: at(2, 2, 12)) == at(1, 1, 10))
     }
 
     @Test func `a log that lost its end is whole with all that its leader had, and an entry of that one's epoch`() {
         var tail = LostTailRecovery()
-        #expect(tail.isSettled(leaderEnd: at(3, 2, 9), epoch: epoch(3), durable: at(1, 1, 8)) == false)
-        #expect(tail.isSettled(leaderEnd: at(3, 2, 99), epoch: epoch(3), durable: at(3, 2, 9)) == true, "what came later is nothing that it lost")
+        #expect(tail.hasRecovered(leaderEnd: at(3, 2, 9), epoch: epoch(3), durable: at(1, 1, 8)) == false)
+        #expect(tail.hasRecovered(leaderEnd: at(3, 2, 99), epoch: epoch(3), durable: at(3, 2, 9)) == true, "what came later is nothing that it lost")
         tail.linkEnded()
-        #expect(tail.isSettled(leaderEnd: at(1, 1, 8), epoch: epoch(3), durable: at(1, 1, 8)) == false, "the marker is not there yet")
+        #expect(tail.hasRecovered(leaderEnd: at(1, 1, 8), epoch: epoch(3), durable: at(1, 1, 8)) == false, "the marker is not there yet")
     }
 }

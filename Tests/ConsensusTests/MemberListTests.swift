@@ -2,7 +2,7 @@ import ClusterModel
 import Consensus
 import Testing
 
-private func list(_ members: [Member], removed: [MemberList.Removed] = []) -> MemberList {
+private func list(_ members: [Member], removed: [MemberList.RemovedMember] = []) -> MemberList {
     MemberList(Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members), removed: removed)
 }
 
@@ -12,7 +12,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
 @Suite struct MemberListTests {
     private static let own = NodeIdentity(id: node(1), uuid: "u1", isWitness: false)
-    private static let gone = MemberList.Removed(uuid: "u3", id: node(3), address: "n3:5000")
+    private static let gone = MemberList.RemovedMember(uuid: "u3", id: node(3), address: "n3:5000")
 
     static let faulty: [(MemberList, MemberListError)] = [
         (list([named(1, "u1"), named(1, "u2")]), .duplicateID(node(1))),
@@ -30,17 +30,17 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
     ]
 
     @Test(arguments: faulty) func `a list that no cluster comes to by its rules is known`(list: MemberList, fault: MemberListError) {
-        #expect(list.fault(for: Self.own) == fault)
+        #expect(list.validationError(for: Self.own) == fault)
     }
 
     @Test func `a list that makes sense has no fault`() {
         let whole = list([named(1, "u1"), named(2, "u2", .learner), named(4, "u4", .witness)], removed: [Self.gone])
-        #expect(whole.fault(for: Self.own) == nil)
-        #expect(whole.fault(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: true)) == nil)
-        #expect(whole.fault(for: NodeIdentity(id: node(3), uuid: "u3", isWitness: false)) == nil, "a removed node knows that it is")
-        #expect(MemberList.unknown.fault(for: NodeIdentity(id: nil, uuid: "u9", isWitness: false)) == nil)
-        #expect(whole.fault(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: false)) == .ownOfOtherKind(node(4), listedAsWitness: true))
-        #expect(whole.fault(for: NodeIdentity(id: nil, uuid: "u2", isWitness: false)) == .ownUnderOtherID(node(2), own: nil))
+        #expect(whole.validationError(for: Self.own) == nil)
+        #expect(whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: true)) == nil)
+        #expect(whole.validationError(for: NodeIdentity(id: node(3), uuid: "u3", isWitness: false)) == nil, "a removed node knows that it is")
+        #expect(MemberList.unknown.validationError(for: NodeIdentity(id: nil, uuid: "u9", isWitness: false)) == nil)
+        #expect(whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: false)) == .ownOfOtherKind(node(4), listedAsWitness: true))
+        #expect(whole.validationError(for: NodeIdentity(id: nil, uuid: "u2", isWitness: false)) == .ownUnderOtherID(node(2), own: nil))
     }
 }
 
@@ -52,23 +52,23 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
     }
 
     /// What the master, node 1, knows: all hold all there is.
-    private func facts(copies: Int = 1, voters: Set<NodeID> = [node(1)], acked: [NodeID] = []) -> MemberChanges.Facts {
+    private func facts(copies: Int = 1, voters: Set<NodeID> = [node(1)], acked: [NodeID] = []) -> MemberChanges.ClusterView {
         var quorum = QuorumTracker(own: node(1), voters: voters, copies: copies, watermark: .start)
-        _ = quorum.ownIsDurable(to: at(1, 1, 5))
+        _ = quorum.masterSynced(to: at(1, 1, 5))
         for id in acked { _ = quorum.acked(by: id, to: at(1, 1, 5)) }
-        return MemberChanges.Facts(rules: rules, quorum: quorum, logEnd: at(1, 1, 5), present: Set(acked))
+        return MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(1, 1, 5), present: Set(acked))
     }
 
     private func founded() -> (MemberChanges, [MemberChanges.Action]) {
-        MemberChanges.begun(own: named(1, "u1"), epoch: .first, list: .unknown, rules: rules, marker: .start)
+        MemberChanges.start(own: named(1, "u1"), epoch: .first, list: .unknown, rules: rules, marker: .start)
     }
 
     @Test func `a cluster begins with the master's own name on its disk, before anything else`() {
         let (changes, actions) = founded()
         let first = list([named(1, "u1")])
-        #expect(actions == [.install(first), .spread])
+        #expect(actions == [.install(first), .distributeList])
         #expect(changes.list == first && changes.installedBy == [node(1)])
-        #expect(changes.list.fault(for: NodeIdentity(id: node(1), uuid: "u1", isWitness: false)) == nil)
+        #expect(changes.list.validationError(for: NodeIdentity(id: node(1), uuid: "u1", isWitness: false)) == nil)
     }
 
     @Test func `whoever comes first to a new cluster is node 2, never node 1`() throws {
@@ -76,7 +76,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         for (index, uuid) in ["a", "b", "c"].enumerated() {
             let (member, actions) = try changes.admit(applicant(uuid), facts())
             #expect(member.id == node(UInt32(index) + 2) && member.kind == .learner && member.uuid == uuid)
-            #expect(actions == [.install(changes.list), .spread])
+            #expect(actions == [.install(changes.list), .distributeList])
         }
         let (again, actions) = try changes.admit(applicant("b"), facts())
         #expect(again.id == node(3) && actions.isEmpty, "known by its folder")
@@ -86,7 +86,7 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         var (changes, _) = founded()
         #expect(throws: MembershipRefusal.idTaken(node(1), by: "n1:5000")) { try changes.admit(applicant("a", wanted: 1), facts()) }
         #expect(throws: MembershipRefusal.isMaster) { try changes.admit(applicant("u1", wanted: 1), facts()) }
-        #expect(throws: MembershipRefusal.noSuchID(.unnamed)) { try changes.admit(applicant("a", wanted: 255), facts()) }
+        #expect(throws: MembershipRefusal.noSuchID(.unassigned)) { try changes.admit(applicant("a", wanted: 255), facts()) }
     }
 
     @Test func `a removed node's id is given to no other, and the node does not come back`() throws {
@@ -105,28 +105,28 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         let two: Set<NodeID> = [node(1), node(2)]
         #expect(throws: MembershipRefusal.notYet(.learnerBehind(node(2)))) { try changes.promote(node(2), facts()) }
         _ = try changes.promote(node(2), facts(acked: [node(2)]))
-        #expect(changes.list.configuration.holders == two.sorted())
+        #expect(changes.list.configuration.dataVoters == two.sorted())
 
         let three = two.union([node(3)])
-        #expect(try changes.promote(node(3), facts(voters: two, acked: [node(2), node(3)])) == [.count(voters: three, copies: 2)])
-        #expect(changes.list.configuration.holders == two.sorted(), "not before it counts")
+        #expect(try changes.promote(node(3), facts(voters: two, acked: [node(2), node(3)])) == [.requireCopies(voters: three, copies: 2)])
+        #expect(changes.list.configuration.dataVoters == two.sorted(), "not before it counts")
         let counted = facts(copies: 2, voters: three, acked: [node(2), node(3)])
-        #expect(try changes.promote(node(3), counted) == [.install(changes.list), .spread])
-        #expect(changes.list.configuration.holders == three.sorted())
+        #expect(try changes.promote(node(3), counted) == [.install(changes.list), .distributeList])
+        #expect(changes.list.configuration.dataVoters == three.sorted())
 
         // From here on a change waits for the one before.
         #expect(throws: MembershipRefusal.notYet(.notInstalled)) { try changes.admit(applicant("c"), counted) }
-        changes.installed(by: node(2), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
         #expect(try changes.admit(applicant("c"), counted).0.id == node(4))
         // A master that does not have the list would give that id to the next.
         #expect(!changes.maySendID(to: applicant("c")) && changes.maySendID(to: applicant("c", wanted: 4)))
-        changes.installed(by: node(3), changes.list.configuration.stamp)
+        changes.recordInstallation(by: node(3), changes.list.configuration.stamp)
         #expect(changes.maySendID(to: applicant("c")))
     }
 
     @Test func `nodes that all moved are let in before enough of them have the list`() throws {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        var (changes, _) = MemberChanges.begun(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(2, 1, 5))
+        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(2, 1, 5))
         let before = facts(copies: 2, voters: [node(1), node(2), node(3)])
         for (uuid, id) in [("u2", node(2)), ("u3", node(3))] {
             let member = try changes.admit(applicant(uuid), before).0
@@ -137,34 +137,34 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
     @Test func `no node is taken out that the rest could not do without, and that it is out counts once enough have the list`() throws {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        var (changes, _) = MemberChanges.begun(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(1, 1, 5))
-        changes.installed(by: node(2), changes.list.configuration.stamp)
+        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(1, 1, 5))
+        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
         let facts = facts(copies: 2, voters: [node(1), node(2), node(3)], acked: [node(2)])
         #expect(throws: MembershipRefusal.tooFewLeft(away: [node(3)])) { try changes.remove(node(2), facts) }
         _ = try changes.remove(node(3), facts)
-        #expect(!changes.isSettled)
-        changes.installed(by: node(2), changes.list.configuration.stamp)
-        #expect(changes.isSettled)
+        #expect(!changes.isListCommitted)
+        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        #expect(changes.isListCommitted)
     }
 
     @Test func `a list that ends elections counts as before until all that vote have it`() throws {
         let three = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        var (changes, _) = MemberChanges.begun(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(2, 1, 5))
+        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: epoch(2), list: three, rules: rules, marker: at(2, 1, 5))
         var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2), node(3)], copies: 2, watermark: .start, epochStart: 5)
-        _ = quorum.ownIsDurable(to: at(2, 1, 5))
+        _ = quorum.masterSynced(to: at(2, 1, 5))
         _ = quorum.acked(by: node(2), to: at(2, 1, 5))
-        let facts = MemberChanges.Facts(rules: rules, quorum: quorum, logEnd: at(2, 1, 5), present: [node(2)])
-        changes.installed(by: node(2), changes.list.configuration.stamp)
+        let facts = MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(2, 1, 5), present: [node(2)])
+        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
         _ = try changes.remove(node(3), facts)
-        #expect(!rules.elects(changes.list.configuration) && changes.othersMayElect)
+        #expect(!rules.allowsElections(changes.list.configuration) && changes.othersMayElect)
         // Nodes 2 and 3 can elect one of them still: what node 1 alone holds would be lost.
-        #expect(changes.copies(rules) == 2)
-        #expect(changes.reviewed(facts) == [])
+        #expect(changes.requiredCopies(rules) == 2)
+        #expect(changes.reviewElectionRules(facts) == [])
         #expect(throws: MembershipRefusal.notYet(.notInstalled)) { try changes.remove(node(2), facts) }
 
-        changes.installed(by: node(2), changes.list.configuration.stamp)
-        #expect(changes.reviewed(facts) == [])
-        #expect(!changes.othersMayElect && changes.copies(rules) == 1)
+        changes.recordInstallation(by: node(2), changes.list.configuration.stamp)
+        #expect(changes.reviewElectionRules(facts) == [])
+        #expect(!changes.othersMayElect && changes.requiredCopies(rules) == 1)
         _ = try changes.remove(node(2), facts)
         #expect(changes.list.configuration.voters == [node(1)])
     }
@@ -191,16 +191,16 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
 
     @Test func `an elected leader takes the list over under its own stamp`() {
         let old = list([named(1, "u1"), named(2, "u2"), named(3, "u3")])
-        let (changes, actions) = MemberChanges.begun(own: named(2, "u2"), epoch: epoch(4), list: old, rules: rules, marker: at(4, 2, 9))
+        let (changes, actions) = MemberChanges.start(own: named(2, "u2"), epoch: epoch(4), list: old, rules: rules, marker: at(4, 2, 9))
         #expect(changes.list == old.with(old.configuration.restamped(in: epoch(4))))
-        #expect(actions == [.install(changes.list), .spread])
+        #expect(actions == [.install(changes.list), .distributeList])
     }
 
     @Test func `a master that is elsewhere now says so in its list`() {
         let moved = Member(id: node(1), uuid: "u1", address: NodeAddress(host: "new", port: 1), kind: .voter)
-        let (changes, actions) = MemberChanges.begun(own: moved, epoch: .first, list: list([named(1, "u1")]), rules: rules, marker: .start)
+        let (changes, actions) = MemberChanges.start(own: moved, epoch: .first, list: list([named(1, "u1")]), rules: rules, marker: .start)
         #expect(changes.list.configuration.members == [moved] && actions.count == 2)
-        let (_, none) = MemberChanges.begun(own: moved, epoch: .first, list: changes.list, rules: rules, marker: .start)
+        let (_, none) = MemberChanges.start(own: moved, epoch: .first, list: changes.list, rules: rules, marker: .start)
         #expect(none.isEmpty)
     }
 }

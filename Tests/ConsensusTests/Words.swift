@@ -2,7 +2,7 @@ import ClusterModel
 import Consensus
 
 /// Short words for the tests of this folder.
-func node(_ number: UInt32) -> NodeID { NodeID(rawValue: number) ?? .unnamed }
+func node(_ number: UInt32) -> NodeID { NodeID(rawValue: number) ?? .unassigned }
 func epoch(_ number: UInt64) -> Epoch { Epoch(rawValue: number) }
 
 /// The GTID that node `writer` gives in `inEpoch`.

@@ -72,18 +72,18 @@ import TextProtocol
         let text = DisplayText(value.utf8, widthMax: 4)
         #expect(String(decoding: text.bytes, as: UTF8.self) == cut)
         #expect(text.width <= 4)
-        #expect(text.isCut == (value != cut))
+        #expect(text.isTruncated == (value != cut))
     }
 
     @Test func `widths come from the first thousand rows, and later rows are printed as they come`() {
         let lines = captured { out in
             var table = TableRenderer(columns: [Array("a".utf8)])
-            for _ in 0..<TableRenderer.rowsMax { table.add([Array("xx".utf8)], to: out) }
+            for _ in 0..<TableRenderer.bufferedRowsMax { table.add([Array("xx".utf8)], to: out) }
             table.add([Array("wider".utf8)], to: out)
             table.add([Array("y".utf8)], to: out)
             table.finish(to: out)
         }.split(separator: "\n")
-        #expect(lines.count == TableRenderer.rowsMax + 6)
+        #expect(lines.count == TableRenderer.bufferedRowsMax + 6)
         #expect(lines.suffix(3) == ["| wider |", "| y  |", "+----+"])
     }
 
@@ -97,7 +97,7 @@ import TextProtocol
         ("SELECT 1;", false), ("create user a identified by 'x'", true), ("SET PASSWORD = 'x'", true), (".auth a b", true), (".ping", false),
     ])
     func `what may hold a password stays out of the history`(statement: String, mayHoldSecret: Bool) {
-        #expect(HistoryRule.mayHoldSecret(statement) == mayHoldSecret)
+        #expect(HistoryRule.mayContainPassword(statement) == mayHoldSecret)
     }
 
     @Test func `completion keeps to the case of what is typed`() {

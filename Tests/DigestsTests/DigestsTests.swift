@@ -55,12 +55,12 @@ struct DigestsTests {
 
     /// Of the empty input the value is published with XXH3 (XXH_VERSION 0.8, seed 0).
     @Test func `a stream's hash is XXH3's, in one piece or in many, and another for another order`() {
-        #expect(Digests.hex(StreamHash().value()) == "99aa06d3014798d86001c324468d497f")
+        #expect(Digests.hex(StreamHash().digest()) == "99aa06d3014798d86001c324468d497f")
         let message = (0..<100_000).map { UInt8(truncatingIfNeeded: $0 &* 31 ^ $0 >> 8) }
         func hash(_ pieces: [ArraySlice<UInt8>]) -> [UInt8] {
             let hash = StreamHash()
             for piece in pieces { piece.withUnsafeBytes { hash.update($0) } }
-            return hash.value()
+            return hash.digest()
         }
         let whole = hash([message[...]])
         #expect(whole.count == 16 && hash([message[..<70_001], message[70_001...]]) == whole)
@@ -69,12 +69,12 @@ struct DigestsTests {
 
     @Test func `equal means every byte`() {
         let secret = [UInt8](0..<32)
-        #expect(Digests.equal(secret, secret) && Digests.equal([], []))
-        #expect(!Digests.equal(secret, Array(secret.dropLast())) && !Digests.equal([], [0]))
+        #expect(Digests.constantTimeEquals(secret, secret) && Digests.constantTimeEquals([], []))
+        #expect(!Digests.constantTimeEquals(secret, Array(secret.dropLast())) && !Digests.constantTimeEquals([], [0]))
         for index in secret.indices {
             var other = secret
             other[index] ^= 0x80
-            #expect(!Digests.equal(secret, other))
+            #expect(!Digests.constantTimeEquals(secret, other))
         }
     }
 
@@ -94,10 +94,10 @@ struct DigestsTests {
     }
 
     @Test func `random bytes differ, and come in the number asked for`() throws {
-        let made = try (0..<100).map { _ in try Digests.random(16) }
+        let made = try (0..<100).map { _ in try Digests.randomBytes(16) }
         #expect(Set(made).count == 100 && made.allSatisfy { $0.count == 16 })
         #expect(try Digests.randomHex(16).count == 32)
-        #expect(try Digests.random(0).isEmpty)
+        #expect(try Digests.randomBytes(0).isEmpty)
     }
 
     @Test func `hexadecimal digits are lower case, two a byte`() {
@@ -120,7 +120,7 @@ struct DigestsTests {
     @Test func `what can't be made smaller is left alone`() throws {
         #expect(pack([]) == nil)
         #expect(pack([UInt8](repeating: 1, count: 64)) == nil)
-        #expect(pack(try Digests.random(10_000)) == nil)
+        #expect(pack(try Digests.randomBytes(10_000)) == nil)
     }
 
     @Test func `damage and lies about the length are found`() throws {

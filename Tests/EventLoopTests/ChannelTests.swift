@@ -17,7 +17,7 @@ struct ChannelTests {
         private(set) var differs = false
         private(set) var mostWaiting = 0
         private(set) var drains = 0
-        private(set) var ends: [ChannelEnd] = []
+        private(set) var ends: [ChannelCloseReason] = []
 
         init(_ channel: Channel, _ all: [UInt8]) {
             self.channel = channel
@@ -25,17 +25,17 @@ struct ChannelTests {
             total = all.count
         }
 
-        var isDone: Bool { received == total && sent == total && channel.outboundBytes == 0 }
+        var isDone: Bool { received == total && sent == total && channel.unsentBytes == 0 }
 
         func send() {
             guard !isSending else { return }
             isSending = true
             defer { isSending = false }
-            while sent < total, !channel.isFull {
+            while sent < total, !channel.isOutputFull {
                 let count = min(Int.random(in: 1...30_000), total - sent)
                 channel.write(Array(all[sent..<sent + count]))
                 sent += count
-                mostWaiting = max(mostWaiting, channel.outboundBytes)
+                mostWaiting = max(mostWaiting, channel.unsentBytes)
             }
         }
 
@@ -52,13 +52,13 @@ struct ChannelTests {
             return all.withUnsafeBytes { all in all.baseAddress.map { memcmp($0 + received, here, bytes.count) == 0 } ?? false }
         }
 
-        func drained() {
+        func outputDrained() {
             drains += 1
             send()
         }
 
         func inputEnded() {}
-        func ended(_ end: ChannelEnd) { ends.append(end) }
+        func channelClosed(_ end: ChannelCloseReason) { ends.append(end) }
     }
 
     @Test func `writes of all sizes arrive whole and in order, both ways, with little waiting here`() async throws {
@@ -68,7 +68,7 @@ struct ChannelTests {
         let talkers = try await onLoop { loop in
             let talkers = [pair.0, pair.1].map { Talker(Channel(loop, $0), all) }
             for talker in talkers {
-                talker.channel.highWater = 100_000
+                talker.channel.highWaterBytes = 100_000
                 try talker.channel.start(talker)
             }
             for talker in talkers { talker.send() }
@@ -81,7 +81,7 @@ struct ChannelTests {
             #expect(await talker.drains > 0)
         }
         try await onLoop { _ in for talker in talkers { talker.channel.close() } }
-        #expect(await talkers[0].ends == [.closedHere])
+        #expect(await talkers[0].ends == [.closedLocally])
     }
 
     @Test func `after the peer's half close it is still written to`() async throws {
@@ -95,7 +95,7 @@ struct ChannelTests {
             wire.channel.closeWhenSent()
         }
         #expect(await wire.readAll() == pattern(300_000))
-        #expect(await wire.recorder.ends == [.closedHere])
+        #expect(await wire.recorder.ends == [.closedLocally])
         #expect(await wire.recorder.inputEnds == 1)
         try await wire.close()
     }
@@ -106,7 +106,7 @@ struct ChannelTests {
         setsockopt(wire.peer, SOL_SOCKET, SO_LINGER, &linger, socklen_t(MemoryLayout.size(ofValue: linger)))
         close(wire.peer)
         try await until("the end") { !wire.recorder.ends.isEmpty }
-        #expect(await wire.recorder.ends == [.hungUp])
+        #expect(await wire.recorder.ends == [.closedByPeer])
         #expect(await !wire.isOpen)
     }
 
@@ -116,7 +116,7 @@ struct ChannelTests {
         var linger = linger(l_onoff: 1, l_linger: 0)
         setsockopt(wire.peer, SOL_SOCKET, SO_LINGER, &linger, socklen_t(MemoryLayout.size(ofValue: linger)))
         close(wire.peer)
-        try await until("the end") { wire.recorder.ends == [.hungUp] }
+        try await until("the end") { wire.recorder.ends == [.closedByPeer] }
     }
 
     @Test func `what came during a pause is heard after it, even from a peer that is gone`() async throws {
@@ -138,14 +138,14 @@ struct ChannelTests {
         let first = try await Wire.open()
         try await onLoop { _ in first.recorder.onReceived = { first.channel.close() } }
         await first.send(pattern(400_000))
-        try await until("the end") { first.recorder.ends == [.closedHere] }
+        try await until("the end") { first.recorder.ends == [.closedLocally] }
         #expect(await first.recorder.bytes.count <= 128 << 10)
         close(first.peer)
 
         let second = try await Wire.open()
         try await onLoop { _ in second.recorder.onInputEnded = { second.channel.close() } }
         close(second.peer)
-        try await until("the end") { second.recorder.ends == [.closedHere] }
+        try await until("the end") { second.recorder.ends == [.closedLocally] }
 
         let third = try await Wire.open()
         try await onLoop { _ in
@@ -154,7 +154,7 @@ struct ChannelTests {
             third.channel.write(pattern(1))
         }
         _ = await third.readAll()
-        #expect(await third.recorder.ends == [.closedHere])
+        #expect(await third.recorder.ends == [.closedLocally])
         #expect(await third.recorder.drains == 1)
         close(third.peer)
     }
@@ -169,7 +169,7 @@ struct ChannelTests {
         }
         #expect(await wire.isOpen)
         #expect(await wire.readAll() == all)
-        try await until("the end") { wire.recorder.ends == [.closedHere] }
+        try await until("the end") { wire.recorder.ends == [.closedLocally] }
         close(wire.peer)
     }
 
@@ -183,7 +183,7 @@ struct ChannelTests {
             wire.channel.write([1])
             wire.channel.resumeReading()
         }
-        #expect(await wire.recorder.ends == [.closedHere])
+        #expect(await wire.recorder.ends == [.closedLocally])
         #expect(await wire.readAll().count < 4 << 20)
         close(wire.peer)
     }
@@ -193,7 +193,7 @@ struct ChannelTests {
         close(wire.peer)
         try await until("the end of input") { wire.recorder.inputEnds == 1 }
         try await onLoop { _ in wire.channel.write(pattern(1 << 20)) }
-        try await until("the end") { wire.recorder.ends == [.hungUp] }
+        try await until("the end") { wire.recorder.ends == [.closedByPeer] }
     }
 
     @Test func `what is written in one turn leaves in its order, and the new handler hears after a hand-over`() async throws {
@@ -201,7 +201,7 @@ struct ChannelTests {
         let second = Recorder()
         try await onLoop { _ in
             for byte in 0..<100 { wire.channel.write([UInt8(byte)]) }
-            wire.channel.handOver(to: second)
+            wire.channel.replaceHandler(to: second)
         }
         #expect(await wire.readAll(upTo: 100) == Array(0..<100))
         await wire.send([7])

@@ -55,7 +55,7 @@ struct ConnectTests {
 
     @Test func `a name that is none says so`() async throws {
         guard case .failure(let error) = try await dial("no such host", 1) else { return #expect(Bool(false), "it connected") }
-        #expect(error.call == "cannot resolve no such host")
+        #expect(error.systemCall == "cannot resolve no such host")
     }
 
     /// A listener that takes no connection, and what keeps it so.

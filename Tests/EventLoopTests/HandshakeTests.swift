@@ -9,28 +9,28 @@ struct HandshakeTests {
     private final class Slow: Transport, @unchecked Sendable {
         let began = DispatchSemaphore(value: 0)
         let mayEnd = DispatchSemaphore(value: 0)
-        var isReady = false
-        let isNode = false
-        let agreement: NegotiatedTLS? = nil
-        let commonName: String? = nil
-        let fingerprint: [UInt8]? = nil
+        var isHandshakeComplete = false
+        let isPeerClusterNode = false
+        let negotiatedTLS: NegotiatedTLS? = nil
+        let peerCommonName: String? = nil
+        let localCertificateHash: [UInt8]? = nil
 
-        func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+        func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
             -> DecryptedBytes
         {
-            if !isReady {
+            if !isHandshakeComplete {
                 began.signal()
                 guard mayEnd.wait(timeout: .now() + 10) == .success else { throw TransportError("nobody let it end") }
                 wire += [9]
-                isReady = true
+                isHandshakeComplete = true
             }
             room.copyMemory(from: bytes)
             return DecryptedBytes(count: bytes.count, isLast: false)
         }
 
-        func begin(into wire: inout [UInt8]) {}
-        func seal(_ bytes: [UInt8], into wire: inout [UInt8]) { wire += bytes }
-        func end(into wire: inout [UInt8]) {}
+        func beginHandshake(into wire: inout [UInt8]) {}
+        func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) { wire += bytes }
+        func appendCloseNotify(into wire: inout [UInt8]) {}
     }
 
     @Test func `the loop goes on during a handshake, and what comes or is written meanwhile keeps its order`() async throws {

@@ -8,7 +8,7 @@ import TestSupport
     var bytes: [UInt8] = []
     var inputEnds = 0
     var drains = 0
-    var ends: [ChannelEnd] = []
+    var ends: [ChannelCloseReason] = []
     var onReceived: (@LoopActor () -> Void)?
     var onInputEnded: (@LoopActor () -> Void)?
     var onDrained: (@LoopActor () -> Void)?
@@ -23,12 +23,12 @@ import TestSupport
         onInputEnded?()
     }
 
-    func drained() {
+    func outputDrained() {
         drains += 1
         onDrained?()
     }
 
-    func ended(_ end: ChannelEnd) { ends.append(end) }
+    func channelClosed(_ end: ChannelCloseReason) { ends.append(end) }
 }
 
 /// A channel on the loop, and the other end of its connection as a plain blocking socket.
@@ -39,7 +39,7 @@ struct Wire: Sendable {
 
     @LoopActor var channel: Channel { held.value }
     @LoopActor var isOpen: Bool { channel.isOpen }
-    @LoopActor var outboundBytes: Int { channel.outboundBytes }
+    @LoopActor var outboundBytes: Int { channel.unsentBytes }
 
     /// Over TCP on loopback, with small buffers, so that little data fills them.
     static func open() async throws -> Wire {

@@ -17,14 +17,14 @@ struct TimerTests {
             let set = Due()
             for number in 0..<10_000 {
                 let wait = Int.random(in: 0...150)
-                let began = EventLoop.now()
+                let began = EventLoop.nowNanoseconds()
                 loop.after(milliseconds: wait) {
                     log.fired.append(number)
-                    if EventLoop.now() < set.ranges[number].lowerBound { log.early += 1 }
+                    if EventLoop.nowNanoseconds() < set.ranges[number].lowerBound { log.early += 1 }
                     if log.fired.count == 10_000 { done(set.ranges) }
                 }
                 let nanoseconds = UInt64(wait) * 1_000_000
-                set.ranges.append(began + nanoseconds...EventLoop.now() + nanoseconds)
+                set.ranges.append(began + nanoseconds...EventLoop.nowNanoseconds() + nanoseconds)
             }
         }
         #expect(await log.early == 0)
@@ -68,8 +68,8 @@ struct TimerTests {
             }
             held.timer = loop.after(milliseconds: 1) { log.fired.append(2) }
             // Both are due before the loop gets to look.
-            let end = EventLoop.now() + 5_000_000
-            while EventLoop.now() < end {}
+            let end = EventLoop.nowNanoseconds() + 5_000_000
+            while EventLoop.nowNanoseconds() < end {}
             loop.after(milliseconds: 10) { done(true) }
         }
         #expect(await log.fired == [1])

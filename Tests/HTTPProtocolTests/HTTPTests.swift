@@ -21,7 +21,7 @@ import Testing
         try #require(found.map(\.path) == ["/replica", "/pause", "/"])
         #expect(found[0].query == ["lag": "1 s", "x": ""] && found[0].headers == ["host": "a"])
         #expect(found[1].body == Array("{}".utf8))
-        #expect(found.map(\.keepsConnection) == [true, true, false])
+        #expect(found.map(\.isKeepAlive) == [true, true, false])
     }
 
     @Test func `what a proxy could read otherwise, or is too long, is refused`() {
@@ -47,7 +47,7 @@ import Testing
         #expect(try !request("Host: a:1\r\nOrigin: http://a:1").isCrossOrigin)
         for head in ["Host: a:1\r\nOrigin: http://a:2", "Origin: null", "Sec-Fetch-Site: same-site"] { #expect(try request(head).isCrossOrigin) }
         #expect(
-            try ["127.0.0.1:1", "[::1]:1", "localhost", "127.0.0.1.example"].map { try request("Host: \($0)").hasAddressAsHost } == [
+            try ["127.0.0.1:1", "[::1]:1", "localhost", "127.0.0.1.example"].map { try request("Host: \($0)").isSafeFromDNSRebinding } == [
                 true, true, true, false,
             ])
     }

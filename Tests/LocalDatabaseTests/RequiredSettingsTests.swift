@@ -9,7 +9,7 @@ import Testing
     /// A server with all that `needs` asks for.
     private func fit(_ needs: RequiredSettings) -> [String: String] {
         var found: [String: String] = [:]
-        for need in needs.settings(.watch) {
+        for need in needs.settings(.correctedAtRuntime) {
             switch need.value {
             case .exactly(let value): found[need.variable] = value
             case .atLeast(let least): found[need.variable] = "\(least)"
@@ -21,8 +21,8 @@ import Testing
     @Test(arguments: [master, slave])
     func `a server that is as it must be is let be`(_ needs: RequiredSettings) {
         let found = fit(needs)
-        #expect(needs.unmet(.watch) { found[$0] }.isEmpty)
-        #expect(Set(needs.settings(.watch).map(\.variable)).count == needs.settings(.watch).count)
+        #expect(needs.unmetSettings(.correctedAtRuntime) { found[$0] }.isEmpty)
+        #expect(Set(needs.settings(.correctedAtRuntime).map(\.variable)).count == needs.settings(.correctedAtRuntime).count)
     }
 
     @Test func `what differs is named, and set right by one statement`() {
@@ -39,9 +39,9 @@ import Testing
         for (needs, variable, value, statement) in cases {
             var found = fit(needs)
             found[variable] = value
-            let unmet = needs.unmet(.watch) { found[$0] }
-            #expect(unmet.map(\.statement) == [statement])
-            #expect(unmet.first?.mismatch(found: value).hasPrefix("\(variable) was \(value) in place of ") == true)
+            let unmet = needs.unmetSettings(.correctedAtRuntime) { found[$0] }
+            #expect(unmet.map(\.setGlobalSQL) == [statement])
+            #expect(unmet.first?.mismatchMessage(found: value).hasPrefix("\(variable) was \(value) in place of ") == true)
         }
     }
 
@@ -50,20 +50,20 @@ import Testing
         found["max_connections"] = "5000"
         found["sync_binlog"] = "0"
         found["expire_logs_days"] = "0.000000"
-        #expect(Self.slave.unmet(.watch) { found[$0] }.isEmpty)
+        #expect(Self.slave.unmetSettings(.correctedAtRuntime) { found[$0] }.isEmpty)
     }
 
     @Test func `the gate is let be while it changes, and set up before it is closed`() {
         var needs = Self.master
-        needs.holdsCommits = nil
-        #expect(!needs.settings(.watch).contains { $0.variable.hasPrefix("rpl_") })
-        #expect(Self.master.settings(.watch).last?.variable == "rpl_semi_sync_master_enabled")
+        needs.delaysCommits = nil
+        #expect(!needs.settings(.correctedAtRuntime).contains { $0.variable.hasPrefix("rpl_") })
+        #expect(Self.master.settings(.correctedAtRuntime).last?.variable == "rpl_semi_sync_master_enabled")
     }
 
     @Test func `of a server that others run only what the node itself sets, and its log, is looked at`() {
         var needs = Self.master
         needs.isPrivate = false
-        #expect(!needs.settings(.watch).contains { ["max_connections", "init_connect", "local_infile"].contains($0.variable) })
-        #expect(needs.settings(.watch).contains { $0.variable == "binlog_format" })
+        #expect(!needs.settings(.correctedAtRuntime).contains { ["max_connections", "init_connect", "local_infile"].contains($0.variable) })
+        #expect(needs.settings(.correctedAtRuntime).contains { $0.variable == "binlog_format" })
     }
 }

@@ -80,7 +80,7 @@ import Testing
     /// The database's list of connections, but for the one that asks.
     private func connections(_ server: TestServer) async throws -> Int {
         try await server.sql("SELECT COUNT(*) FROM information_schema.processlist WHERE id <> CONNECTION_ID() AND user = 'test'")
-            .first.flatMap { Int($0) } ?? -1
+            .firstField.flatMap { Int($0) } ?? -1
     }
 
     @Test func `a binlog reader that is dropped at any moment of its opening leaves no connection`() async throws {

@@ -55,7 +55,7 @@ struct Outcome: Sendable {
     func ended(_ summary: ResultEnd) {
         outcome.ends.append(summary)
         onEnded?()
-        if !summary.more { whenOver?(outcome) }
+        if !summary.hasMoreResults { whenOver?(outcome) }
     }
 
     func failed(_ error: DatabaseError) {

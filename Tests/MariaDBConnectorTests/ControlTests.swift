@@ -22,20 +22,20 @@ import Testing
         let control = try await onLoop { loop in
             let control = ControlConnection(loop)
             replies.ask(control, "SELECT 0")
-            control.use(target)
+            control.setTarget(target)
             for number in 1...5 { replies.ask(control, "SELECT \(number)") }
             return control
         }
         try await until("six replies") { replies.list.count == 6 }
-        #expect(replies.list.map { try? $0.1.get().first } == [nil, "1", "2", "3", "4", "5"])
+        #expect(replies.list.map { try? $0.1.get().firstField } == [nil, "1", "2", "3", "4", "5"])
         let failed: Result<Void, DatabaseError> = try await answer { _, done in
-            control.queries(["SET @a=1", "SET @a=nowhere.b", "SET @a=3"]) { done($0) }
+            control.runInOrder(["SET @a=1", "SET @a=nowhere.b", "SET @a=3"]) { done($0) }
         }
         guard case .failure(let error) = failed else { return #expect(Bool(false), "it did not fail") }
         #expect(error.number > 1000)
         let kept: Result<SmallResult, DatabaseError> = try await answer { _, done in control.query("SELECT @a AS a") { done($0) } }
         #expect(try kept.get()["a"] == "1")
-        try await onLoop { _ in control.use(nil) }
+        try await onLoop { _ in control.setTarget(nil) }
     }
 
     @Test func `a login that outlives its database does not answer for the next one`() async throws {
@@ -48,9 +48,9 @@ import Testing
             var hung = target
             hung.endpoint = .socket(directory.path + "/s")
             hung.connectTimeoutMs = 100
-            control.use(hung)
+            control.setTarget(hung)
             replies.ask(control, "SELECT 'first'")
-            control.use(target)
+            control.setTarget(target)
             replies.ask(control, "SELECT SLEEP(0.3)")
             return control
         }
@@ -58,8 +58,8 @@ import Testing
         let _: Bool = try await answer { loop, done in loop.after(milliseconds: 100) { done(true) } }
         let list = replies.list
         #expect(list.map(\.0) == ["SELECT 'first'", "SELECT SLEEP(0.3)"])
-        #expect((try? list.last?.1.get().first) == "0")
-        try await onLoop { _ in control.use(nil) }
+        #expect((try? list.last?.1.get().firstField) == "0")
+        try await onLoop { _ in control.setTarget(nil) }
         silent.close()
     }
 }

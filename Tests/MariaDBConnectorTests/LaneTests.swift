@@ -17,7 +17,7 @@ import Testing
             pool.use(server.target())
             var limits = LaneLimits()
             limits.lanesMax = 2
-            limits.depthMax = 8
+            limits.inFlightPerLaneMax = 8
             return (pool, StatementLanes(loop, pool, limits: limits))
         }
     }
@@ -52,7 +52,7 @@ import Testing
     private func end() async throws {
         let (lanes, pool) = (lanes, pool)
         try await onLoop { _ in lanes.retire() }
-        try await until("all connections back") { pool.inUse == 0 }
+        try await until("all connections back") { pool.inUseCount == 0 }
         try await onLoop { _ in pool.close() }
     }
 
@@ -62,7 +62,7 @@ import Testing
         try await onLoop { _ in for number in 0..<500 { replies.run(lanes, "\(number)", "SELECT \(number)") } }
         try await until("all replies") { replies.order.count == 500 }
         #expect(replies.text == Dictionary(uniqueKeysWithValues: (0..<500).map { ("\($0)", "\($0)") }))
-        #expect(pool.inUse == 2)
+        #expect(pool.inUseCount == 2)
         try await end()
     }
 
@@ -70,7 +70,7 @@ import Testing
         let (lanes, pool) = (lanes, pool)
         let replies = Replies()
         try await onLoop { _ in for number in 0..<50 { replies.run(lanes, "w\(number)", "SELECT \(number)") } }
-        try await until("both lanes") { replies.order.count == 50 && pool.inUse == 2 }
+        try await until("both lanes") { replies.order.count == 50 && pool.inUseCount == 2 }
         try await onLoop { _ in
             replies.run(lanes, "slow", "SELECT SLEEP(2)")
             for number in 100..<115 { replies.run(lanes, "\(number)", "SELECT \(number)") }
@@ -78,10 +78,10 @@ import Testing
         try await until("the fast ones") { replies.order.count == 65 }
 
         #expect(replies.text["slow"] == nil)
-        #expect(replies.jobs["slow"]?.stalled == 0)
+        #expect(replies.jobs["slow"]?.stalledStatementIndex == 0)
         for number in 100..<115 { #expect(replies.text["\(number)"] == "\(number)", "\(number)") }
         try await until("the slow one") { replies.text["slow"] == "0" }
-        try await until("its connection is the pool's again") { pool.inUse <= 2 }
+        try await until("its connection is the pool's again") { pool.inUseCount <= 2 }
         try await end()
     }
 
@@ -98,7 +98,7 @@ import Testing
         try await until("the rest") { replies.outcomes["a"]?.count == 5 }
         #expect(replies.text["a"] == "1,2,-,4,5")
         #expect(replies.outcomes["a"]?[2].error?.number == 1054)
-        #expect(replies.jobs["a"]?.stalled == 1)
+        #expect(replies.jobs["a"]?.stalledStatementIndex == 1)
         try await end()
     }
 
@@ -124,11 +124,11 @@ import Testing
             replies.run(lanes, "slow", "SELECT SLEEP(100)")
             replies.jobs["slow"]?.abandon()
         }
-        try await until("its connection is closed") { pool.inUse == 0 && pool.budget.lanes == 0 }
-        #expect(pool.budget.idle == 0)
+        try await until("its connection is closed") { pool.inUseCount == 0 && pool.budget.laneCount == 0 }
+        #expect(pool.budget.idleCount == 0)
         var left: String? = "1"
         for _ in 0..<1000 where left != "0" {
-            left = try await server.sql("SELECT COUNT(*) FROM information_schema.processlist WHERE id = \(id)").first
+            left = try await server.sql("SELECT COUNT(*) FROM information_schema.processlist WHERE id = \(id)").firstField
         }
         #expect(left == "0")
         try await end()
@@ -169,10 +169,10 @@ import Testing
         try await onLoop { _ in for number in 0..<20 { replies.run(lanes, "\(number)", "SELECT \(number)") } }
         try await until("the replies") { replies.order.count == 20 }
         try await until("no lane left") {
-            lanes.trim()
-            return pool.inUse == 0 && pool.budget.lanes == 0
+            lanes.releaseUnusedLanes()
+            return pool.inUseCount == 0 && pool.budget.laneCount == 0
         }
-        #expect(pool.budget.idle == 2)
+        #expect(pool.budget.idleCount == 2)
         try await end()
     }
 
@@ -182,16 +182,16 @@ import Testing
         try await onLoop { _ in
             for number in 0..<40 { replies.run(lanes, "\(number)", "SELECT \(number)") }
         }
-        try await until("two lanes") { replies.order.count == 40 && pool.budget.lanes == 2 }
-        #expect(lanes.isOpen(account: nil, database: nil))
-        #expect(!lanes.isOpen(account: nil, database: Array("test".utf8)))
+        try await until("two lanes") { replies.order.count == 40 && pool.budget.laneCount == 2 }
+        #expect(lanes.isLaneAvailable(account: nil, database: nil))
+        #expect(!lanes.isLaneAvailable(account: nil, database: Array("test".utf8)))
         try await onLoop { _ in
             for _ in 0..<7 { _ = pool.acquire(account: nil, database: nil, preferred: nil) { _ in } }
         }
-        try await until("a waiter") { pool.waiting == 1 }
-        #expect(!lanes.isOpen(account: nil, database: nil))
+        try await until("a waiter") { pool.waiterCount == 1 }
+        #expect(!lanes.isLaneAvailable(account: nil, database: nil))
         try await onLoop { _ in lanes.retire() }
-        try await until("it is served") { pool.waiting == 0 }
+        try await until("it is served") { pool.waiterCount == 0 }
         try await onLoop { _ in pool.close() }
     }
 
@@ -204,11 +204,11 @@ import Testing
             for _ in 0..<7 { _ = pool.acquire(account: nil, database: nil, preferred: nil) { _ in } }
         }
         // A connection counts while it is still being opened.
-        try await until("a full pool") { pool.inUse == 8 && pool.waiting == 0 }
+        try await until("a full pool") { pool.inUseCount == 8 && pool.waiterCount == 0 }
         try await onLoop { _ in for number in 0..<20 { replies.run(lanes, "\(number)", "SELECT \(number)") } }
         try await until("the replies") { replies.order.count == 21 }
-        #expect(pool.waiting == 1)
-        try await onLoop { _ in for _ in 0..<3 { lanes.trim() } }
+        #expect(pool.waiterCount == 1)
+        try await onLoop { _ in for _ in 0..<3 { lanes.releaseUnusedLanes() } }
         try await onLoop { _ in replies.run(lanes, "last", "SELECT 2") }
         try await until("the last") { replies.text["last"] == "2" }
         try await onLoop { _ in

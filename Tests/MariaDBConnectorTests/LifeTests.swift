@@ -42,7 +42,7 @@ import Testing
         target.endpoint = .socket(directory.path + "/s")
         target.connectTimeoutMs = 150
         let began = EventLoop.nowMs()
-        #expect(try await failure(target).text == "the database did not answer the login in time")
+        #expect(try await failure(target).messageText == "the database did not answer the login in time")
         #expect(EventLoop.nowMs() - began >= 145)
         #expect(ProcessFacts.openDescriptors == before)
         silent.close()
@@ -54,7 +54,7 @@ import Testing
         var target = server.target()
         target.endpoint = .tcp(host: "127.0.0.1", port: full.port)
         target.connectTimeoutMs = 150
-        #expect(try await failure(target).text == "the database did not answer the login in time")
+        #expect(try await failure(target).messageText == "the database did not answer the login in time")
         #expect(ProcessFacts.openDescriptors == before)
         full.close()
     }
@@ -99,7 +99,7 @@ import Testing
         _ = try await connection.run("BEGIN")
         _ = try await connection.run("INSERT INTO test.undone VALUES (1)")
         try await connection.end()
-        #expect(try await server.sql("SELECT COUNT(*) FROM test.undone").first == "0")
+        #expect(try await server.sql("SELECT COUNT(*) FROM test.undone").firstField == "0")
     }
 
     enum Moment: CaseIterable, Sendable { case columns, row, lateRow, pausedRow, ended, lastEnd }
@@ -175,7 +175,7 @@ import Testing
             let sink = Gatherer()
             let lost = Lost()
             try await onLoop { _ in
-                idle.lostWhileIdle = { lost.count += 1 }
+                idle.onLostWhileIdle = { lost.count += 1 }
                 sink.onRow = { $0 < 5 }
                 paused.execute(Array("SELECT seq, REPEAT('x', 1000) FROM test.seq_1_to_50000".utf8), sink)
             }
@@ -197,7 +197,7 @@ import Testing
             try await until("the paused one's failure") { sink.outcome.error?.lostConnection == true }
             #expect(!paused.isOpen)
             try await server.ready(2)
-            #expect(try await server.sql("SELECT 1").first == "1")
+            #expect(try await server.sql("SELECT 1").firstField == "1")
             #expect(ProcessFacts.openDescriptors <= before)
         }
     }
@@ -210,7 +210,7 @@ import Testing
     @Test func `an idle connection that the server ends is noticed`() async throws {
         let connection = try await open(server.target())
         let lost = Lost()
-        try await onLoop { _ in connection.lostWhileIdle = { lost.count += 1 } }
+        try await onLoop { _ in connection.onLostWhileIdle = { lost.count += 1 } }
         try await server.sql("KILL \(connection.connectionID)")
         try await until("the loss") { lost.count == 1 }
         #expect(!connection.isOpen)

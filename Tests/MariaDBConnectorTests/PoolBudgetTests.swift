@@ -26,13 +26,13 @@ import Testing
         try await onLoop { _ in second.ask(pools[1], "waits") }
         try await onLoop { _ in first.giveBack(pools[0], "a") }
         try await until("the other pool's", within: 5) { second.connections.count == 1 }
-        #expect(pools[0].budget.inUse == 2 && pools[0].budget.idle == 0)
+        #expect(pools[0].budget.inUseCount == 2 && pools[0].budget.idleCount == 0)
         try await onLoop { _ in
             first.giveBack(pools[0], "b")
             second.giveBack(pools[1], "waits")
             for pool in pools { pool.close() }
         }
-        #expect(pools[0].budget.inUse == 0 && pools[0].budget.idle == 0)
+        #expect(pools[0].budget.inUseCount == 0 && pools[0].budget.idleCount == 0)
     }
 
     @Test(arguments: [1, 2, 3]) func `a pool whose callers never end does not keep another out`(connectionsMax: Int) async throws {
@@ -44,7 +44,7 @@ import Testing
         // Each is given back after a moment, and there is always a next one.
         let isServed = try await untilServed(other, busy, pools[0])
         #expect(isServed)
-        #expect(pools[0].waiting > 0)
+        #expect(pools[0].waiterCount > 0)
         try await onLoop { _ in for pool in pools { pool.close() } }
         try await onLoop { _ in
             for name in busy.connections.keys.sorted() { busy.giveBack(pools[0], name) }

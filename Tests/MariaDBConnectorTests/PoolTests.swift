@@ -32,15 +32,15 @@ import Testing
         let callers = PoolCallers()
         try await onLoop { _ in for name in ["a", "b", "c", "d", "e"] { callers.ask(pool, name) } }
         try await until("the first two") { callers.order == ["a", "b"] }
-        #expect(pool.waiting == 3)
-        #expect(pool.inUse == 2)
+        #expect(pool.waiterCount == 3)
+        #expect(pool.inUseCount == 2)
         try await onLoop { _ in callers.giveBack(pool, "b") }
         #expect(callers.order == ["a", "b", "c"])
         try await onLoop { _ in callers.ask(pool, "f") }
         try await onLoop { _ in for name in ["a", "c", "d", "e"] { callers.giveBack(pool, name) } }
         #expect(callers.order == ["a", "b", "c", "d", "e", "f"])
         try await end(callers)
-        #expect(pool.inUse == 0)
+        #expect(pool.inUseCount == 0)
     }
 
     @Test func `a connection given back serves the next caller`() async throws {
@@ -103,7 +103,7 @@ import Testing
         let pool = pool
         let callers = PoolCallers()
         try await onLoop { _ in
-            pool.limits.waitMs = 100
+            pool.limits.waitTimeoutMs = 100
             for name in ["a", "b", "c"] { callers.ask(pool, name) }
         }
         let error = try await until("the third") { callers.errors["c"] }
@@ -148,7 +148,7 @@ import Testing
         guard case .refused(let why)? = proofs.problems.compactMap(\.self).first, why.number == 1045 else { return #expect(Bool(false)) }
         try await until("who came after them") { callers.connections["c"] != nil }
         try await onLoop { _ in
-            pool.limits.waitMs = 50
+            pool.limits.waitTimeoutMs = 50
             proofs.ask(pool, TestServer.reader)
         }
         try await until("the one in vain") { proofs.problems.count == 22 }
@@ -160,7 +160,7 @@ import Testing
         private(set) var problems: [PoolError?] = []
         nonisolated init() {}
         func ask(_ pool: ConnectionPool, _ account: DatabaseAccount) {
-            pool.prove(account) { result in
+            pool.authenticate(account) { result in
                 if case .failure(let problem) = result { self.problems.append(problem) } else { self.problems.append(nil) }
             }
         }
@@ -202,7 +202,7 @@ import Testing
         try await until("a full pool") { callers.connections.count == 2 }
         let account = TestServer.account
         try await onLoop { _ in
-            pool.limits.waitMs = 500
+            pool.limits.waitTimeoutMs = 500
             for _ in 0..<20_000 { proofs.ask(pool, TestServer.reader) }
             pool.use(DatabaseTarget(endpoint: .socket(path), account: account))
             callers.giveBack(pool, "a")
@@ -212,7 +212,7 @@ import Testing
         #expect(isDown)
         let target = server.target()
         try await onLoop { _ in
-            pool.limits.waitMs = 10_000
+            pool.limits.waitTimeoutMs = 10_000
             pool.use(target)
             proofs.ask(pool, TestServer.reader)
         }
@@ -231,8 +231,8 @@ import Testing
         try await onLoop { _ in callers.ask(pool, "a") }
         let connection = try await until("a") { callers.connections["a"] }
         try await onLoop { _ in callers.giveBack(pool, "a") }
-        #expect(pool.budget.idle == 1)
-        try await until("the trim") { pool.budget.idle == 0 }
+        #expect(pool.budget.idleCount == 1)
+        try await until("the trim") { pool.budget.idleCount == 0 }
         #expect(!connection.isOpen)
         try await onLoop { _ in pool.close() }
     }
@@ -244,7 +244,7 @@ import Testing
         let connection = try await until("a") { callers.connections["a"] }
         try await onLoop { _ in callers.giveBack(pool, "a") }
         try await server.sql("KILL \(connection.connectionID)")
-        try await until("the loss") { pool.budget.idle == 0 }
+        try await until("the loss") { pool.budget.idleCount == 0 }
         try await onLoop { _ in callers.ask(pool, "b") }
         let next = try await until("b") { callers.connections["b"] }
         #expect(try await next.run("SELECT 1").text == [["1"]])
@@ -284,7 +284,7 @@ import Testing
                 pool.use(nil)
                 callers.ask(pool, "while it is said to be down")
             }
-            #expect(pool.waiting == 1)
+            #expect(pool.waiterCount == 1)
             try await onLoop { _ in
                 callers.giveBack(pool, "before it was ever up")
                 pool.use(target)
@@ -292,7 +292,7 @@ import Testing
             try await until("the third") { callers.connections["while it is said to be down"] }
             try await onLoop { _ in
                 pool.use(nil)
-                pool.limits.waitMs = 50
+                pool.limits.waitTimeoutMs = 50
                 callers.ask(pool, "in vain")
             }
             let error = try await until("the last") { callers.errors["in vain"] }

@@ -39,9 +39,9 @@ import Testing
         let connection = try await open(server.target())
         let rows = try await connection.run("SELECT LOWER(FUNCTION) FROM information_schema.SQL_FUNCTIONS").text
         #expect(rows.count > 150)
-        let unknown = rows.compactMap { $0[0] }.filter { !DeterministicFunction.isNamed($0) && !DeterministicFunction.isKnownNondeterministic($0) }
+        let unknown = rows.compactMap { $0[0] }.filter { !DeterministicFunction.contains($0) && !DeterministicFunction.isKnownNondeterministic($0) }
         #expect(unknown == [], "say in RepeatableFunction whether they do")
-        let both = rows.compactMap { $0[0] }.filter { DeterministicFunction.isNamed($0) && DeterministicFunction.isKnownNondeterministic($0) }
+        let both = rows.compactMap { $0[0] }.filter { DeterministicFunction.contains($0) && DeterministicFunction.isKnownNondeterministic($0) }
         #expect(both == [])
         try await connection.end()
     }
@@ -57,9 +57,9 @@ import Testing
             guard charset != .unreadable else { continue }
             for byte in UInt8(0x80)...0xFF {
                 let spaced = try await connection.run(Array("SELECT 1 ".utf8) + [byte] + Array("+1".utf8))
-                #expect((spaced.error == nil) == (charset.blank == byte), "\(name) \(byte)")
+                #expect((spaced.error == nil) == (charset.extraWhitespaceByte == byte), "\(name) \(byte)")
                 let quoted = try await connection.run(Array("SELECT '".utf8) + [byte] + Array("\\'".utf8))
-                #expect((quoted.error == nil) == charset.isPair(byte, 0x5C), "\(name) \(byte)")
+                #expect((quoted.error == nil) == charset.isDoubleByteCharacter(byte, 0x5C), "\(name) \(byte)")
             }
         }
         try await connection.end()

@@ -26,9 +26,9 @@ import Testing
         let connection = try await open(server.target())
         _ = try await connection.run("CREATE OR REPLACE TABLE test.changed (id INT AUTO_INCREMENT PRIMARY KEY, a TINYINT)")
         let inserted = try await connection.run("INSERT INTO test.changed (a) VALUES (1), (2), (3)")
-        #expect(inserted.ends.first?.affected == 3 && inserted.ends.first?.insertID == 1 && inserted.columns.isEmpty)
+        #expect(inserted.ends.first?.affectedRows == 3 && inserted.ends.first?.insertID == 1 && inserted.columns.isEmpty)
         let cut = try await connection.run("INSERT IGNORE INTO test.changed (a) VALUES (1000)")
-        #expect(cut.ends.first?.warnings == 1)
+        #expect(cut.ends.first?.warningCount == 1)
         let none = try await connection.run("SELECT * FROM test.changed WHERE a = 99")
         #expect(none.columns.count == 2 && none.rowCount == 0 && none.ends.count == 1)
         try await connection.end()
@@ -39,7 +39,7 @@ import Testing
         let connection = try await open(server.target())
         let outcome = try await connection.run(sql)
         let error = try #require(outcome.error)
-        #expect(error.number >= 1000 && error.number < 2000 && error.state.utf8.count == 5 && !error.message.isEmpty)
+        #expect(error.number >= 1000 && error.number < 2000 && error.sqlState.utf8.count == 5 && !error.message.isEmpty)
         #expect(try await connection.run("SELECT 1").text == [["1"]])
         try await connection.end()
     }
@@ -145,7 +145,7 @@ import Testing
         for error in replies.errors { #expect(error?.lostConnection == true, "\(String(describing: error))") }
         #expect(!connection.isOpen)
         // Nothing comes later either.
-        #expect(try await server.sql("SELECT 1").first == "1")
+        #expect(try await server.sql("SELECT 1").firstField == "1")
         #expect(replies.errors.count == 4)
     }
 
@@ -169,9 +169,9 @@ import Testing
             """)
         let called = try await connection.run("CALL test.several()")
         #expect(called.error == nil && called.text == [["1"], ["2", "3"], ["4", "5"]])
-        #expect(called.ends.map(\.more) == [true, true, false])
+        #expect(called.ends.map(\.hasMoreResults) == [true, true, false])
         let many = try await connection.run("SELECT 1; DO 0; SELECT 2; SELECT nowhere; SELECT 3")
-        #expect(many.text == [["1"], ["2"]] && many.ends.map(\.more) == [true, true, true])
+        #expect(many.text == [["1"], ["2"]] && many.ends.map(\.hasMoreResults) == [true, true, true])
         #expect(many.error?.number == 1054)
         #expect(try await connection.run("SELECT 1").text == [["1"]])
         try await connection.end()

@@ -21,7 +21,7 @@ final class Lab: Sendable {
 
     func options(_ role: Role = .master) -> PrivateServerOptions {
         var options = PrivateServerOptions(directory: directory, serverID: 7, role: role)
-        options.extra = [ServerSetting(name: "innodb-buffer-pool-size", value: "32M")]
+        options.operatorSettings = [ServerSetting(name: "innodb-buffer-pool-size", value: "32M")]
         options.accounts = [
             ServerAccount(name: "gate", password: "it's \\ \"secret\"", privileges: ["SELECT, INSERT, CREATE ON *.*", "CREATE ROUTINE ON *.*"])
         ]

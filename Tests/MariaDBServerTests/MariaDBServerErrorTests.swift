@@ -42,12 +42,12 @@ struct ServerProblemTests {
     @Test func `a directory that cannot be made is said with its reason`() async throws {
         let lab = try Lab()
         var options = lab.options()
-        options.directory = "/proc/ddbnode"
+        options.dataDirectory = "/proc/ddbnode"
         let watched = Watched(options)
         let problem = try await watched.problem()
         #expect(problem.description.hasPrefix("cannot create the directory /proc/ddbnode: "), "\(problem)")
         try await watched.stop()
-        options.directory = "relative/path"
+        options.dataDirectory = "relative/path"
         let other = Watched(options)
         #expect(try await other.problem() == .directoryNotAbsolute("relative/path"))
         try await other.stop()
@@ -69,7 +69,7 @@ struct ServerProblemTests {
     @Test func `an option that mariadbd does not know fails the first start after three tries, with its words`() async throws {
         let lab = try Lab()
         var options = lab.options()
-        options.extra = [ServerSetting(name: "no-such-option", value: "1")]
+        options.operatorSettings = [ServerSetting(name: "no-such-option", value: "1")]
         let watched = Watched(options)
         let problem = try await watched.problem()
         #expect(problem.description.contains("unknown variable 'no-such-option=1'"), "\(problem)")

@@ -14,7 +14,7 @@ import Testing
 
     private func write(_ bytes: [UInt8], to path: String) throws {
         let text = String(decoding: bytes, as: UTF8.self)
-        try System.writePrivate(path, text)
+        try System.writeOwnerOnlyFile(path, text)
     }
 
     @Test func `a damaged position is an error, or the right one still`() throws {
@@ -37,12 +37,12 @@ import Testing
         let lab = try Lab()
         _ = Lab.shell("mkdir -p '\(lab.directory)'")
         let files = try ExternalFiles(directory: lab.directory)
-        #expect(try files.origin() == nil)
-        try files.keep(.own)
-        #expect(try files.origin() == .own)
+        #expect(try files.readOrigin() == nil)
+        try files.storeOrigin(.own)
+        #expect(try files.readOrigin() == .own)
         for bytes in damaged("own\n") + damaged("cluster\n") {
-            try write(bytes, to: files.paths.origin)
-            #expect(throws: MariaDBServerError.self, "\(bytes)") { try files.origin() }
+            try write(bytes, to: files.paths.originFile)
+            #expect(throws: MariaDBServerError.self, "\(bytes)") { try files.readOrigin() }
         }
     }
 }

@@ -12,7 +12,7 @@ import Testing
 struct MechanismTests {
     @Test func `what the node sets of its server no operator can set`() throws {
         let options = PrivateServerOptions(directory: "/d", serverID: 7, role: .slave)
-        let names = Arguments.owned(options, try ServerPaths(directory: "/d")).map {
+        let names = Arguments.enforcedOptions(options, try ServerPaths(directory: "/d")).map {
             String($0.dropFirst(2).prefix { $0 != "=" }.map { $0 == "-" ? "_" : $0 })
         }
         #expect(names.count > 30)
@@ -27,7 +27,7 @@ struct MechanismTests {
     @Test func `a child dies with the thread that spawned it`() async throws {
         let lab = try Lab(below: "log")
         let (path, spawned) = (lab.directory, Spawned())
-        let code = SystemThread.run {
+        let code = SystemThread.spawn {
             guard let log = try? ServerLog(path: path), let child = try? ChildProcess("sleep", ["1000"], in: "/", log: log) else { return }
             spawned.pid.withLock { $0 = child.pid }
             // Never let go of: its deinit would end the child itself.
@@ -37,7 +37,7 @@ struct MechanismTests {
         #expect(code == nil)
         let pid = try #require(try await eventually(10) { spawned.pid.withLock { $0 } })
         #expect(!isGone(pid))
-        spawned.mayEnd.make()
+        spawned.mayEnd.signal()
         #expect(try await eventually(10) { isGone(pid) ? true : nil } == true)
         var status: Int32 = 0
         #expect(waitpid(pid, &status, 0) == pid && status & 0x7F == SIGKILL)
@@ -70,15 +70,15 @@ struct MechanismTests {
     @Test func `restarts wait longer and longer, and a minute of health forgives`() {
         var policy = RestartPolicy()
         policy.becameReady()
-        let delays = (0..<8).map { _ in policy.ended(healthyMs: 1000) }
+        let delays = (0..<8).map { _ in policy.decideAfterExit(healthyMs: 1000) }
         #expect(delays == [200, 400, 800, 1600, 3200, 6400, 10_000, 10_000].map { .restart(inMs: $0) })
-        #expect(policy.ended(healthyMs: 60_000) == .restart(inMs: 200))
+        #expect(policy.decideAfterExit(healthyMs: 60_000) == .restart(inMs: 200))
         #expect(policy.failuresInARow == 1)
     }
 
     @Test func `a server that never was ready is given up after three starts`() {
         var policy = RestartPolicy()
-        #expect((0..<3).map { _ in policy.ended(healthyMs: 0) } == [.restart(inMs: 200), .restart(inMs: 400), .giveUp])
+        #expect((0..<3).map { _ in policy.decideAfterExit(healthyMs: 0) } == [.restart(inMs: 200), .restart(inMs: 400), .giveUp])
     }
 
     @Test func `a greeting tells the version, an error packet none`() {
@@ -104,6 +104,6 @@ struct MechanismTests {
         let lab = try Lab(below: "log")
         #expect(Lab.shell("truncate -s 17M '\(lab.directory)'").code == 0)
         let log = try ServerLog(path: lab.directory)
-        #expect(log.bytes == 0 && access(lab.directory + ".1", F_OK) == 0)
+        #expect(log.sizeBytes == 0 && access(lab.directory + ".1", F_OK) == 0)
     }
 }

@@ -25,7 +25,7 @@ struct SnapshotRecoveryTests {
             let directory = path.prefix { $0 != "/" }
             _ = Lab.shell("mkdir -p '\(lab.directory)/\(directory)' && touch '\(lab.directory)/\(path)'")
         }
-        try SnapshotFiles(try ServerPaths(directory: lab.directory)).recover()
+        try SnapshotFiles(try ServerPaths(directory: lab.directory)).recoverAfterCrash()
         let listing = Lab.shell("cd '\(lab.directory)' && find . -type f | sort | cut -c3-").output
         #expect(listing.split(separator: "\n").joined(separator: " ") == left.after)
     }

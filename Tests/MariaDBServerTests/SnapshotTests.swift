@@ -9,7 +9,7 @@ private final class Checksum: StreamDigest {
     private let hash = Mutex(UInt64(0xcbf2_9ce4_8422_2325))
 
     func update(_ bytes: UnsafeRawBufferPointer) { hash.withLock { for byte in bytes { $0 = ($0 ^ UInt64(byte)) &* 0x100_0000_01b3 } } }
-    func value() -> [UInt8] { withUnsafeBytes(of: hash.withLock { $0 }) { Array($0) } }
+    func digest() -> [UInt8] { withUnsafeBytes(of: hash.withLock { $0 }) { Array($0) } }
 }
 
 /// A snapshot on its way from one directory to another, a piece at a time.
@@ -33,7 +33,7 @@ private final class Passage: Sendable {
         passage.ends.withLock { $0 = (source, restore) }
         restore.start()
         source.start()
-        source.next()
+        source.requestNextPiece()
         return passage
     }
 
@@ -43,7 +43,7 @@ private final class Passage: Sendable {
         }
         ends.withLock { ends in
             switch event {
-            case .piece(let piece): ends?.restore.give(piece)
+            case .piece(let piece): ends?.restore.receive(piece)
             case .finished(let summary): ends?.restore.finish(change(summary))
             case .failed: ends?.restore.cancel()
             }
@@ -51,7 +51,7 @@ private final class Passage: Sendable {
     }
 
     private func heard(_ event: SnapshotRestore.Event) {
-        if case .taken = event { ends.withLock { $0?.source.next() } } else { told.withLock { $0.restored.append(event) } }
+        if case .consumedBytes = event { ends.withLock { $0?.source.requestNextPiece() } } else { told.withLock { $0.restored.append(event) } }
     }
 
     func cancel() {
@@ -116,16 +116,16 @@ struct SnapshotTests {
         #expect(try await eventually(5) { Lab.shell("ls '\(lab.directory)'").output.contains("copying") ? nil : true } == true)
         #expect(listing(other).contains("mariadb.receiving\n") && !listing(other).contains("mariadb\n"))
         let files = try SnapshotFiles(directory: other.directory)
-        try files.swap()
-        #expect(try files.pending() == position)
+        try files.installIncoming()
+        #expect(try files.pendingPosition() == position)
         let copy = Watched(options(other))
         _ = try await copy.ready()
         #expect(!copy.all.contains(.creating))
         let sql = "SELECT COUNT(*), SUM(CRC32(b)) FROM relay_x.t"
         #expect(other.sql(sql, as: "root").output == lab.sql(sql, as: "root").output)
         #expect(other.sql("SELECT @@gtid_binlog_pos, @@gtid_slave_pos", as: "root").output == "\t\n")
-        try files.accept()
-        #expect(try files.pending() == nil)
+        try files.acceptInstalled()
+        #expect(try files.pendingPosition() == nil)
         for server in [watched, copy] { try await server.stop() }
     }
 
@@ -153,7 +153,7 @@ struct SnapshotTests {
         }
         source.start()
         for count in 1...3 {
-            source.next()
+            source.requestNextPiece()
             #expect(try await eventually(30) { bytes.withLock { $0 } == count * SnapshotSource.pieceBytesMax ? true : nil } == true)
         }
         func isRunning() -> Bool {
@@ -198,13 +198,13 @@ struct SnapshotFilesTests {
         make(lab, ["mariadb.receiving"])
         _ = Lab.shell("mkdir '\(lab.directory)/mariadb' && touch '\(lab.directory)/mariadb/old'")
         let files = try SnapshotFiles(directory: lab.directory)
-        #expect(try files.pending() == nil)
-        try files.swap()
+        #expect(try files.pendingPosition() == nil)
+        try files.installIncoming()
         #expect(listing(lab) == "mariadb\nmariadb.before\n")
-        #expect(try files.pending() == Position(list: "0-1-5"))
+        #expect(try files.pendingPosition() == Position(list: "0-1-5"))
         try files.removeReplaced()
         #expect(listing(lab) == "mariadb\nmariadb.before\n", "not before it is accepted")
-        try files.accept()
+        try files.acceptInstalled()
         try files.removeReplaced()
         #expect(listing(lab) == "mariadb\n")
     }
@@ -214,15 +214,15 @@ struct SnapshotFilesTests {
         make(lab, ["mariadb.receiving"])
         _ = Lab.shell("mkdir '\(lab.directory)/mariadb' && touch '\(lab.directory)/mariadb/old'")
         let files = try SnapshotFiles(directory: lab.directory)
-        try files.swap()
-        try files.undo()
+        try files.installIncoming()
+        try files.undoInstall()
         #expect(listing(lab) == "mariadb\n" && Lab.shell("ls '\(lab.directory)/mariadb'").output == "old\n")
     }
 
     @Test func `a copy that is not whole replaces nothing`() throws {
         let lab = try Lab()
         _ = Lab.shell("mkdir -p '\(lab.directory)/mariadb.receiving' '\(lab.directory)/mariadb'")
-        #expect(throws: MariaDBServerError.self) { try SnapshotFiles(directory: lab.directory).swap() }
+        #expect(throws: MariaDBServerError.self) { try SnapshotFiles(directory: lab.directory).installIncoming() }
         #expect(listing(lab) == "mariadb\nmariadb.receiving\n")
     }
 }

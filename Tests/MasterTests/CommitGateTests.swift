@@ -24,16 +24,16 @@ import TextProtocol
 
         var elections: ElectionDriver { preconditionFailure("a gate asks for none") }
         var snapshots: SnapshotServer { preconditionFailure("a gate asks for none") }
-        var unauthenticated: PreAuthConnectionLimiter { preconditionFailure("a gate asks for none") }
+        var preAuthLimiter: PreAuthConnectionLimiter { preconditionFailure("a gate asks for none") }
         var transactionIDs: any TransactionIDKeeper { preconditionFailure("a gate asks for none") }
         var notReady: ReplyError? { nil }
         var readAvailabilityHint: String { "" }
         var serverID: UInt32 { 1 }
         func isLeading(as master: MasterRole) -> Bool { true }
         func becameMaster() {}
-        func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {}
-        func keep(_ list: MemberList) throws(SystemError) {}
-        func slaveFellSilent(_ id: NodeID) {}
+        func failedToLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {}
+        func storeMemberList(_ list: MemberList) throws(SystemError) {}
+        func closeForwardedSessions(_ id: NodeID) {}
         func replicateMemoryTables() {}
         func checkMasterFitness() {}
         func giveWay(to rival: NodeID) {}
@@ -65,10 +65,10 @@ import TextProtocol
             try await onLoop { _ in
                 master.gate.databaseIsUp(binlog: position) { isServing.value = $0.map { .failure(ReplyError(.notReady, $0)) } ?? .success(()) }
             }
-            try await until("the database's set-up") { master.gate.isHolding }
+            try await until("the database's set-up") { master.gate.isGatingCommits }
             // What the database holds already must be on enough nodes before anybody is served.
             #expect(isServing.value == nil && master.gate.blockedMessage != nil)
-            try await onLoop { _ in master.gate.acked(by: slaves[0], to: position) }
+            try await onLoop { _ in master.gate.recordAck(by: slaves[0], to: position) }
             try #require(isServing.value).get()
             try await body(master)
             try await onLoop { _ in
@@ -82,32 +82,32 @@ import TextProtocol
     /// A client that writes; done when it is told that it did.
     private func insert(_ server: TestServer, _ sql: String) -> Task<Void, any Error> { Task { _ = try await server.sql(sql) } }
 
-    private func count(_ server: TestServer) async throws -> String? { try await server.sql("SELECT COUNT(*) FROM test.t").first }
+    private func count(_ server: TestServer) async throws -> String? { try await server.sql("SELECT COUNT(*) FROM test.t").firstField }
 
     @Test func `a commit is seen by nobody until enough nodes have it`() async throws {
         try await withMaster { master in
-            let before = master.gate.ownDurable
+            let before = master.gate.localDurablePosition
             let written = insert(master.server, "INSERT INTO test.t VALUES (1)")
-            try await until("the write in the binlog") { before < master.gate.ownDurable }
-            let position = master.gate.ownDurable
-            #expect(try await count(master.server) == "0" && master.gate.watermark < position)
+            try await until("the write in the binlog") { before < master.gate.localDurablePosition }
+            let position = master.gate.localDurablePosition
+            #expect(try await count(master.server) == "0" && master.gate.commitPosition < position)
             // Less than all of it does not count.
-            try await onLoop { _ in master.gate.acked(by: master.slaves[1], to: before) }
+            try await onLoop { _ in master.gate.recordAck(by: master.slaves[1], to: before) }
             #expect(try await count(master.server) == "0")
-            try await onLoop { _ in master.gate.acked(by: master.slaves[1], to: position) }
+            try await onLoop { _ in master.gate.recordAck(by: master.slaves[1], to: position) }
             try await written.value
-            #expect(try await count(master.server) == "1" && master.gate.watermark == position)
+            #expect(try await count(master.server) == "1" && master.gate.commitPosition == position)
         }
     }
 
     @Test func `what waits is let go when commits are to wait for nobody any more`() async throws {
         try await withMaster { master in
-            let before = master.gate.ownDurable
+            let before = master.gate.localDurablePosition
             let written = insert(master.server, "INSERT INTO test.t VALUES (1)")
-            try await until("the write in the binlog") { before < master.gate.ownDurable }
+            try await until("the write in the binlog") { before < master.gate.localDurablePosition }
             try await onLoop { _ in master.gate.configure(voters: [master.host.context.id], copies: 1) }
             try await written.value
-            #expect(!master.gate.isHolding && master.host.context.applied.limit == nil)
+            #expect(!master.gate.isGatingCommits && master.host.context.appliedPosition.quorumLimit == nil)
             try await master.server.sql("INSERT INTO test.t VALUES (2)")
         }
     }
@@ -115,7 +115,7 @@ import TextProtocol
     @Test func `a gap that somebody made in the numbers is named, since nothing behind it will ever be let go`() async throws {
         try await withMaster { master in
             let written = insert(master.server, "SET SESSION gtid_seq_no=100000; INSERT INTO test.t VALUES (1)")
-            try await until("the gap") { master.fanout.gap != nil }
+            try await until("the gap") { master.fanout.gtidGapDescription != nil }
             #expect(master.gate.blockedMessage?.contains("gtid_seq_no") == true)
             try await onLoop { _ in master.gate.configure(voters: [master.host.context.id], copies: 1) }
             try await written.value
@@ -124,14 +124,14 @@ import TextProtocol
 
     @Test func `writes are refused once too few nodes have been within reach for a while`() async throws {
         try await withMaster { master in
-            try await onLoop { _ in master.gate.look(reachable: []) }
-            #expect(master.gate.lossError == nil)
+            try await onLoop { _ in master.gate.checkQuorumLoss(reachable: []) }
+            #expect(master.gate.quorumLossError == nil)
             try await until("the loss") {
-                master.gate.look(reachable: [])
-                return master.gate.lossError?.code == .node(.noQuorum)
+                master.gate.checkQuorumLoss(reachable: [])
+                return master.gate.quorumLossError?.code == .node(.noQuorum)
             }
-            try await onLoop { _ in master.gate.look(reachable: [master.slaves[1]]) }
-            #expect(master.gate.lossError == nil)
+            try await onLoop { _ in master.gate.checkQuorumLoss(reachable: [master.slaves[1]]) }
+            #expect(master.gate.quorumLossError == nil)
         }
     }
 }

@@ -16,11 +16,11 @@ struct CommitmentNewsTests {
         nonisolated init() {}
 
         func begin(_ loop: EventLoop) { news = CommitIndexBroadcaster(loop) { self.told += 1 } }
-        func all() { news?.moved(to: .all) }
+        func all() { news?.commitLimitMoved(to: .all) }
 
         func commit(_ count: UInt64) {
             sequence += count
-            news?.moved(to: .upTo(Position(GTID(domain: 0, server: 1, sequence: sequence))))
+            news?.commitLimitMoved(to: .upTo(Position(GTID(domain: 0, server: 1, sequence: sequence))))
         }
     }
 

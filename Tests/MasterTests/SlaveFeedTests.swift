@@ -19,7 +19,7 @@ import Testing
             channel = Channel(context.loop, descriptor)
             flow = LogFlowControl(context, channel)
             feed = SlaveFeed(context, fanout, flow, after: .start, serverID: number, journal: nil)
-            feed.gone = { [weak self] in self?.gone = $0 }
+            feed.onLogUnavailable = { [weak self] in self?.gone = $0 }
         }
 
         func begin() throws {
@@ -29,8 +29,8 @@ import Testing
 
         /// The slave says that it has taken so many bytes.
         func taken(_ total: UInt64) {
-            #expect(flow.taken(total))
-            if flow.goOn() { feed.drained() }
+            #expect(flow.recordConsumedBytes(total))
+            if flow.resumeSending() { feed.linkDrained() }
         }
 
         func close() {
@@ -39,9 +39,9 @@ import Testing
         }
 
         func received(_ bytes: UnsafeRawBufferPointer) {}
-        func drained() { if flow.goOn() { feed.drained() } }
+        func outputDrained() { if flow.resumeSending() { feed.linkDrained() } }
         func inputEnded() {}
-        func ended(_ end: ChannelEnd) {}
+        func channelClosed(_ end: ChannelCloseReason) {}
     }
 
     @LoopActor private final class Slave: ChannelHandler {
@@ -59,9 +59,9 @@ import Testing
             bytes += new
             link?.taken(UInt64(bytes.count))
         }
-        func drained() {}
+        func outputDrained() {}
         func inputEnded() {}
-        func ended(_ end: ChannelEnd) {}
+        func channelClosed(_ end: ChannelCloseReason) {}
     }
 
     private func connect(_ context: NodeContext, _ fanout: BinlogFanout, number: UInt32) throws -> (Link, Slave) {
@@ -88,10 +88,10 @@ import Testing
             for id in 0..<12 { try await server.sql("INSERT INTO test.t VALUES (\(id), REPEAT('x', 1000000))") }
             try await server.sql("INSERT INTO test.t VALUES (99, 'the last row')")
             try await until("the last row at the fast one") { fast.1.has("the last row") }
-            #expect(slow.0.feed.cursor == nil, "it reads by itself")
+            #expect(slow.0.feed.nextFanoutBatch == nil, "it reads by itself")
             try await onLoop { _ in try slow.1.begin() }
             try await until("the last row at the slow one") { slow.1.has("the last row") }
-            try await until("both at the binlog's end") { fast.0.feed.cursor != nil && slow.0.feed.cursor == fast.0.feed.cursor }
+            try await until("both at the binlog's end") { fast.0.feed.nextFanoutBatch != nil && slow.0.feed.nextFanoutBatch == fast.0.feed.nextFanoutBatch }
             #expect(fast.0.gone == nil && slow.0.gone == nil)
             try await onLoop { _ in
                 for (link, slave) in [fast, slow] {

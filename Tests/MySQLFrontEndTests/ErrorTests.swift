@@ -10,7 +10,7 @@ import TextProtocol
     @Test func `no node error has a number that makes pools keep a useless connection`() {
         for code in ProtocolErrorCode.allCases {
             let error = MySQLError(ReplyError(code, "why"))
-            #expect(![1290, 1836].contains(error.packet.code) && error.packet.state.count == 5 && error.packet.message == "\(code.rawValue): why")
+            #expect(![1290, 1836].contains(error.packet.code) && error.packet.sqlState.count == 5 && error.packet.message == "\(code.rawValue): why")
             #expect(error.endsConnection == (error.packet.code == 1927))
         }
     }
@@ -25,7 +25,7 @@ import TextProtocol
         let table = try String(contentsOf: file.appending(path: "Docs/Applications.md"), encoding: .utf8).split(separator: "\n")
         for code in ProtocolErrorCode.allCases {
             let error = MySQLError(ReplyError(code, "")).packet
-            #expect(table.contains { $0.hasPrefix("| \(error.code) | \(error.state) |") && $0.contains("`\(code.rawValue)`") }, "\(code.rawValue)")
+            #expect(table.contains { $0.hasPrefix("| \(error.code) | \(error.sqlState) |") && $0.contains("`\(code.rawValue)`") }, "\(code.rawValue)")
         }
     }
 }

@@ -61,7 +61,7 @@ import Testing
         var dump = makeDump(semiSync: false)
         let line = try #require(try stream(&dump, "dump-ahead").first)
         guard case .failed(let error) = dump.receivedBytes(line.payload) else { throw Unexpected() }
-        #expect(error.code == 1236 && error.state == "HY000" && error.message.contains("GTID 0-1-999"))
+        #expect(error.code == 1236 && error.sqlState == "HY000" && error.message.contains("GTID 0-1-999"))
         #expect(dump.receivedBytes(line.payload) == .ended)
     }
 

@@ -19,14 +19,14 @@ import Testing
         #expect(read([]) == .unknown(0))
         #expect(read([0x17, 7]) == .unknown(0x17))
         var change = ClientCommand.ChangeUser()
-        (change.user, change.auth, change.database, change.collation) = (Array("u".utf8), [1, 2], Array("d".utf8), 45)
+        (change.user, change.authResponse, change.database, change.collation) = (Array("u".utf8), [1, 2], Array("d".utf8), 45)
         change.plugin = Array("p".utf8)
         #expect(read([0x11] + "u\0".utf8 + [2, 1, 2] + "d\0".utf8 + [45, 0] + "p\0".utf8) == .changeUser(change))
     }
 
     @Test func `a handshake's answer is read as it was written`() throws {
         var response = HandshakeResponse(capabilities: Self.all.union([.extendedMetadata]), user: Array("who".utf8))
-        (response.auth, response.database, response.plugin, response.attributes) = (
+        (response.authResponse, response.database, response.plugin, response.attributes) = (
             [1, 2, 3], Array("d".utf8), Array("native".utf8), [1, 65, 1, 66]
         )
         #expect(try response.payload.withUnsafeBytes { try HandshakeResponse(payload: $0) } == response)
@@ -39,7 +39,7 @@ import Testing
         let read = extended.withUnsafeBytes { try? ColumnDefinition(payload: $0) }
         #expect(read?.payload(isExtended: false) == plain.payload && read?.payload(isExtended: true) == extended)
         for value in [[0xfb], [1, 65]] as [[UInt8]] {
-            let listed = (extended + value).withUnsafeBytes { ColumnDefinition.listed($0, isExtended: false) }
+            let listed = (extended + value).withUnsafeBytes { ColumnDefinition.fieldListPayload($0, isExtended: false) }
             #expect(listed == plain.payload + value)
         }
     }

@@ -18,7 +18,7 @@ import Testing
 
     @Test func `rows of the nodes' own tables are dropped, others' are sent, also under a number that was the nodes'`() {
         var filter = DumpFilter()
-        func judge(_ bytes: [UInt8]) -> DumpFilter.Verdict { bytes.withUnsafeBytes { filter.judge($0) } }
+        func judge(_ bytes: [UInt8]) -> DumpFilter.Verdict { bytes.withUnsafeBytes { filter.verdict($0) } }
         #expect(judge(tableMap(1, "ddbnode")) == .drop && judge(rows(1)) == .drop)
         #expect(judge(tableMap(2, "shop")) == .send && judge(rows(2)) == .send)
         #expect(judge(tableMap(1, "ddbnodes")) == .send && judge(rows(1)) == .send)
@@ -30,9 +30,9 @@ import Testing
         var body: [UInt8] = []
         body.append(littleEndian: UInt64(42))
         body.append(littleEndian: UInt32(0))
-        let found = event(162, server: 3, body).withUnsafeBytes { DumpFilter.transaction(in: $0) }
+        let found = event(162, server: 3, body).withUnsafeBytes { DumpFilter.startingGTID(in: $0) }
         #expect(found == GTID(domain: 0, server: 3, sequence: 42))
-        #expect(rows(1).withUnsafeBytes { DumpFilter.transaction(in: $0) } == nil)
+        #expect(rows(1).withUnsafeBytes { DumpFilter.startingGTID(in: $0) } == nil)
     }
 
     @Test func `a replica's questions about itself are answered, and no others`() {
@@ -46,7 +46,7 @@ import Testing
             #expect(ask(other) == nil)
         }
         #expect(
-            variables.statements == [
+            variables.replayStatements == [
                 "SET @master_binlog_checksum=CONVERT(x'4352433332' USING utf8mb4)", "SET @slave_connect_state=CONVERT(x'302d312d35' USING utf8mb4)",
             ])
     }

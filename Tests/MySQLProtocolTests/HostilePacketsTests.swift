@@ -22,7 +22,7 @@ import Testing
                 _ = ClientCommand(payload: payload, capabilities: capabilities)
                 _ = try? HandshakeResponse(payload: payload)
                 _ = AuthSwitch(payload: payload)
-                _ = ColumnDefinition.listed(payload, isExtended: capabilities.contains(.extendedMetadata))
+                _ = ColumnDefinition.fieldListPayload(payload, isExtended: capabilities.contains(.extendedMetadata))
             }
             // As a stream: with a head that may lie, in two parts.
             var stream = [UInt8(truncatingIfNeeded: bytes.count), UInt8(truncatingIfNeeded: bytes.count >> 8), 0, 0] + bytes

@@ -33,7 +33,7 @@ import Testing
         let event = pattern(count)
         var sequence: UInt8 = 0
         var bytes: [UInt8] = []
-        event.withUnsafeBytes { PacketWriter.event($0, sequence: &sequence, into: &bytes) }
+        event.withUnsafeBytes { PacketWriter.appendBinlogEvent($0, sequence: &sequence, into: &bytes) }
         var other: UInt8 = 0
         #expect(bytes == framed([0] + event, sequence: &other))
         #expect(sequence == other)
@@ -55,7 +55,7 @@ import Testing
             payload[at..<end].withUnsafeBytes { packets.append($0, sequence: &sequence, into: &written) }
             at = end
             written[before...].withUnsafeBytes { reader.append($0) }
-            while let piece = try reader.nextPiece(
+            while let piece = try reader.nextChunk(
                 wholeBytesMax: 100,
                 { piece in
                     #expect(!piece.isFirst || piece.bytes.count >= min(count, 100))
@@ -112,7 +112,7 @@ import Testing
         #expect(try reader.next { payload, _ in payload.count } == 20 << 20)
         framed([1], sequence: &sequence).withUnsafeBytes { reader.append($0) }
         #expect(try reader.next { payload, _ in payload.count } == 1)
-        #expect(reader.heldBytes < 1 << 10)
+        #expect(reader.allocatedBytes < 1 << 10)
     }
 
     @Test func `a reader that is never quite empty does not grow`() throws {
@@ -124,6 +124,6 @@ import Testing
             (packet[500...] + packet[..<500]).withUnsafeBytes { reader.append($0) }
             #expect(try reader.next { payload, _ in payload.count } == 1000)
         }
-        #expect(reader.heldBytes < 1 << 18)
+        #expect(reader.allocatedBytes < 1 << 18)
     }
 }

@@ -5,7 +5,7 @@ import Testing
 @Suite struct ReplicaSessionTests {
     private static let salt = Array(1...20 as ClosedRange<UInt8>)
 
-    private func makeSession(salt: [UInt8] = salt, verify: @escaping ReplicaSession.Verify = { _, _, _ in true }) -> ReplicaSession {
+    private func makeSession(salt: [UInt8] = salt, verify: @escaping ReplicaSession.PasswordVerifier = { _, _, _ in true }) -> ReplicaSession {
         ReplicaSession(serverVersion: "10.11.19-MariaDB-ddbnode", connectionID: 7, salt: salt, masterServerID: 1, verify: verify)
     }
 
@@ -59,12 +59,12 @@ import Testing
         let dump = try #require(exchanges.last?.client)
         let request = try #require(session.received(dump.payload, dump.sequence).dumpRequest)
         #expect(request.position == Position(GTID("0-1-2")) || request.position == Position(GTID("0-1-5")))
-        #expect(request.connectState == request.position.description)
+        #expect(request.slaveConnectState == request.position.description)
         #expect(request.heartbeatPeriodNanoseconds == 1_000_000_000 && request.strictMode && request.replicaServerID == 2)
         #expect(!request.isNonBlocking && request.wantsAnnotations)
         // The master there has semi-sync off, which the answer to its question says; the replica sets its variable all the same.
         #expect(request.semiSync == exchanges.contains { $0.client?.payload.contains("@rpl_semi_sync_slave") == true })
-        #expect(request.nextSequence == exchanges.last?.server.first?.sequence)
+        #expect(request.firstPacketSequence == exchanges.last?.server.first?.sequence)
     }
 
     /// The time that the master told in an exchange; 0 where it told none.
@@ -195,7 +195,7 @@ import Testing
         var session = try makeLoggedIn()
         for setting in settings + ["@slave_connect_state='1-7-9,0-1-3'"] { _ = session.query("SET \(setting)") }
         let request = try #require(session.received(dump, 0).dumpRequest)
-        #expect(request.position == Position(GTID("0-1-3")) && request.connectState == "1-7-9,0-1-3")
+        #expect(request.position == Position(GTID("0-1-3")) && request.slaveConnectState == "1-7-9,0-1-3")
         #expect(!request.strictMode && !request.semiSync && request.heartbeatPeriodNanoseconds == 0)
         #expect(session.received([0xef, 1, 2], 9).isEmpty)
         #expect(session.received([0x01], 0) == [.disconnect(.quit)])

@@ -18,7 +18,7 @@ import Testing
         let stateless: [UInt8] = [0xff, 0x10, 0x04] + Array("Too many connections".utf8)
         #expect(stateless.withUnsafeBytes { ERRPacket(payload: $0) } == ERRPacket(code: 1040, state: "HY000", message: "Too many connections"))
         for short in [[], [0xff], [0xff, 1], [0, 1, 2]] as [[UInt8]] { #expect(short.withUnsafeBytes { ERRPacket(payload: $0) } == nil) }
-        #expect([0xff, 1, 0, UInt8(ascii: "#"), 65].withUnsafeBytes { ERRPacket(payload: $0) }?.state == "HY000")
+        #expect([0xff, 1, 0, UInt8(ascii: "#"), 65].withUnsafeBytes { ERRPacket(payload: $0) }?.sqlState == "HY000")
     }
 
     @Test func `an EOF packet is short`() {

@@ -23,10 +23,10 @@ import Testing
     @Test func `a write tells its rows, its id and its GTID`() {
         var reply = StatementReply()
         var end = StatementEnd(affected: 1, insertID: 7, status: [.autocommit, .sessionChanged])
-        end.session.gtid = GTID("0-1-24")
-        end.session.hasStateChange = true
-        end.session.told = [0, 0x11, 9] + Array("last_gtid".utf8) + text("0-1-24") + [2, 1, 0x31]
-        #expect(step(&reply, [0, 1, 7, 2, 0x40, 0, 0, 0, 0x16] + end.session.told) == .ended(end))
+        end.sessionChange.gtid = GTID("0-1-24")
+        end.sessionChange.hasStateChange = true
+        end.sessionChange.rawStateInfo = [0, 0x11, 9] + Array("last_gtid".utf8) + text("0-1-24") + [2, 1, 0x31]
+        #expect(step(&reply, [0, 1, 7, 2, 0x40, 0, 0, 0, 0x16] + end.sessionChange.rawStateInfo) == .ended(end))
     }
 
     @Test func `a result set comes out column by column, row by row, and its end tells what a write's tells`() throws {
@@ -44,9 +44,9 @@ import Testing
         #expect(row(&reply, text("a") + [0xfb]) == [Array("a".utf8), nil])
         #expect(row(&reply, [0, 0xfc, 3, 0, 1, 2, 3]) == [[], [1, 2, 3]])
         var end = StatementEnd(warnings: 1, status: [.autocommit, .sessionChanged])
-        end.session.gtid = GTID("0-1-4")
-        end.session.told = [0, 0x10, 9] + Array("last_gtid".utf8) + text("0-1-4")
-        #expect(step(&reply, [0xfe, 0, 0, 2, 0x40, 1, 0, 0, 0x12] + end.session.told) == .ended(end))
+        end.sessionChange.gtid = GTID("0-1-4")
+        end.sessionChange.rawStateInfo = [0, 0x10, 9] + Array("last_gtid".utf8) + text("0-1-4")
+        #expect(step(&reply, [0xfe, 0, 0, 2, 0x40, 1, 0, 0, 0x12] + end.sessionChange.rawStateInfo) == .ended(end))
         #expect(step(&reply, [0, 0, 0, 2, 0, 0, 0]) == .ended(StatementEnd(status: .autocommit)))
     }
 
@@ -124,10 +124,10 @@ import Testing
         let variables = text("autocommit") + text("ON") + text("sql_mode") + text("ANSI_QUOTES")
         let payload: [UInt8] = [0, UInt8(variables.count)] + variables + [1, 5] + text("shop")
         var end = StatementEnd(status: .sessionChanged)
-        end.session.sqlMode = "ANSI_QUOTES"
-        end.session.variables = ["autocommit": "ON"]
-        end.session.schema = Array("shop".utf8)
-        end.session.told = payload
+        end.sessionChange.sqlMode = "ANSI_QUOTES"
+        end.sessionChange.variables = ["autocommit": "ON"]
+        end.sessionChange.schema = Array("shop".utf8)
+        end.sessionChange.rawStateInfo = payload
         #expect(step(&reply, [0, 0, 0, 0, 0x40, 0, 0, 0, UInt8(payload.count)] + payload) == .ended(end))
     }
 }

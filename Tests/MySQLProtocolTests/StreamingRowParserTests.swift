@@ -19,7 +19,7 @@ import Testing
         var ended = false
         for start in stride(from: 0, to: payload.count, by: step) {
             let isSound = payload[start..<min(start + step, payload.count)].withUnsafeBytes { piece in
-                parts.take(piece) { part in
+                parts.parse(piece) { part in
                     switch part {
                     case .null: fields.append(nil)
                     case .value: fields.append([])
@@ -31,8 +31,8 @@ import Testing
             }
             guard isSound else { return nil }
         }
-        #expect(ended == parts.isWhole)
-        return (fields, parts.isWhole)
+        #expect(ended == parts.isComplete)
+        return (fields, parts.isComplete)
     }
 
     @Test(arguments: [1, 2, 3, 7, 299, 70_001, 1 << 20]) func `however it is cut, a row has the same fields`(step: Int) throws {

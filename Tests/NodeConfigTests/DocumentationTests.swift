@@ -13,8 +13,8 @@ import Testing
 
     private func row(_ key: SettingKey) -> String {
         let name = "`\(key.path)`" + (key.flag.map { ", `\($0.name)`" } ?? "")
-        let fallback = key.fallback.replacing("<", with: "\\<")
-        return "| \(name) | \(key.values) | \(fallback) | \(key.isReloadable ? "yes" : "no") | \(key.meaning) |"
+        let fallback = key.defaultDescription.replacing("<", with: "\\<")
+        return "| \(name) | \(key.validValuesDescription) | \(fallback) | \(key.isReloadable ? "yes" : "no") | \(key.documentation) |"
     }
 
     @Test func `the table of the documentation is the list of the keys`() throws {
@@ -40,7 +40,7 @@ import Testing
     }
 
     @Test func `the example is valid, silent, and all defaults but for one option`() throws {
-        var settings = try NodeSettings.load(file: "\(Self.root)/node.json.example", flags: Flags()).get()
+        var settings = try NodeSettings.load(file: "\(Self.root)/node.json.example", flags: CommandLineFlags()).get()
         #expect(settings.warnings == [])
         #expect(settings.database.options == [DatabaseOption(name: "innodb_buffer_pool_size", value: "256M")])
         settings.database.options = []

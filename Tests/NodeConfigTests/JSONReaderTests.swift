@@ -4,7 +4,7 @@ import Testing
 
 @Suite struct JSONReaderTests {
     private func problems(_ text: String) -> [String] {
-        JSONReader.read(Array(text.utf8)).problems.map { "\($0.place.line):\($0.place.column): \($0.message)" }
+        JSONReader.read(Array(text.utf8)).problems.map { "\($0.location.line):\($0.location.column): \($0.message)" }
     }
 
     private func content(_ text: String) -> String {
@@ -76,7 +76,7 @@ import Testing
 
     @Test func `every line that is not UTF-8 is named`() {
         let problems = JSONReader.read(Array("{\n\"".utf8) + [0xFF] + Array("\"\n\n".utf8) + [0xC0, 0x80]).problems
-        #expect(problems.map(\.place.line) == [2, 4])
+        #expect(problems.map(\.location.line) == [2, 4])
     }
 
     @Test func `a byte order mark is refused`() {
@@ -91,8 +91,8 @@ import Testing
     }
 
     @Test func `size ends at the limit`() {
-        #expect(problems("1" + String(repeating: " ", count: JSONReader.bytesMax - 1)) == [])
-        #expect(problems("1" + String(repeating: " ", count: JSONReader.bytesMax)) == ["1:1: is longer than 1048576 bytes"])
+        #expect(problems("1" + String(repeating: " ", count: JSONReader.fileBytesMax - 1)) == [])
+        #expect(problems("1" + String(repeating: " ", count: JSONReader.fileBytesMax)) == ["1:1: is longer than 1048576 bytes"])
     }
 
     @Test func `any beginning of a text is read without a trap`() {
@@ -101,7 +101,7 @@ import Testing
     }
 
     @Test func `what is shown of a value is short and can't command a terminal`() {
-        #expect(!JSONValue.Content.string("\u{1B}[2J\u{202E}").shown.unicodeScalars.contains { $0 == "\u{1B}" || $0 == "\u{202E}" })
-        #expect(JSONValue.Content.string(String(repeating: "x", count: 1000)).shown.count < 70)
+        #expect(!JSONValue.Content.string("\u{1B}[2J\u{202E}").displayText.unicodeScalars.contains { $0 == "\u{1B}" || $0 == "\u{202E}" })
+        #expect(JSONValue.Content.string(String(repeating: "x", count: 1000)).displayText.count < 70)
     }
 }

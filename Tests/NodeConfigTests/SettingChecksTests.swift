@@ -12,7 +12,7 @@ import Testing
         #expect(
             problems {
                 $0.role = "master"
-                $0.master = "127.0.0.1:7001"
+                $0.masterAddress = "127.0.0.1:7001"
             } == [refused])
     }
 
@@ -150,9 +150,9 @@ import Testing
     }
 
     @Test func `a majority counts the master`() {
-        #expect([1, 2, 3, 4, 5].map { CommitAcks.majority.copies(voters: $0) } == [1, 2, 2, 3, 3])
-        #expect([1, 2, 3, 4, 5].map { CommitAcks.automatic.copies(voters: $0) } == [1, 1, 2, 3, 3])
-        #expect(CommitAcks.slaves(2).copies(voters: 1) == 3)
+        #expect([1, 2, 3, 4, 5].map { CommitAcks.majority.requiredCopies(voters: $0) } == [1, 2, 2, 3, 3])
+        #expect([1, 2, 3, 4, 5].map { CommitAcks.automatic.requiredCopies(voters: $0) } == [1, 1, 2, 3, 3])
+        #expect(CommitAcks.slaves(2).requiredCopies(voters: 1) == 3)
     }
 
     @Test func `a peer's timeout is more than two heartbeats`() {

@@ -8,14 +8,14 @@ import Testing
         let settings = try load { $0.role = "master" }.get()
         #expect(settings == NodeSettings(role: .master))
         #expect(settings.id == nil, "its folder says which it is")
-        #expect(settings.listen?.description == "127.0.0.1:7001")
+        #expect(settings.listenAddress?.description == "127.0.0.1:7001")
     }
 
     @Test func `a slave's number and port are left open`() throws {
         let settings = try load("{\"role\": \"slave\", \"master\": \"127.0.0.1:7001\"}").get()
         #expect(settings.id == nil)
-        #expect(settings.listen == nil)
-        #expect(settings.master?.port == 7001)
+        #expect(settings.listenAddress == nil)
+        #expect(settings.masterAddress?.port == 7001)
     }
 
     @Test func `flags win over the file and the file over the defaults`() throws {
@@ -23,14 +23,14 @@ import Testing
         let settings = try load(text) {
             $0.role = "master"
             $0.logLevel = "error"
-            $0.id = "7"
-            $0.data = "5"
+            $0.nodeID = "7"
+            $0.dataDirectory = "5"
         }.get()
         #expect(settings.role == .master)
-        #expect(settings.listen?.port == 1)
+        #expect(settings.listenAddress?.port == 1)
         #expect(settings.log == LogSettings(level: .error, format: .json))
         #expect(settings.id?.rawValue == 7)
-        #expect(settings.data == "5")
+        #expect(settings.dataDirectory == "5")
     }
 
     @Test func `null is as if the key were not there`() throws {
@@ -77,7 +77,7 @@ import Testing
     }
 
     @Test func `a broken file says nothing of what it lacks, but flags are still checked`() {
-        let found = problems("{\"role\" \"master\"}") { $0.listen = "x" }
+        let found = problems("{\"role\" \"master\"}") { $0.listenAddress = "x" }
         #expect(found.count == 2)
         #expect(found.first?.hasPrefix("node.json:1:9: expected \":\"") == true)
     }
@@ -105,8 +105,8 @@ import Testing
     }
 
     @Test func `a missing file is a problem, and no file is read unless it is named`() {
-        var flags = Flags()
-        flags.id = "0"
+        var flags = CommandLineFlags()
+        flags.nodeID = "0"
         guard case .failure(let problems) = NodeSettings.load(file: "/nowhere/node.json", flags: flags) else {
             Issue.record("loaded")
             return
@@ -115,7 +115,7 @@ import Testing
     }
 
     @Test func `a folder is no file`() {
-        guard case .failure(let problems) = NodeSettings.load(file: "/tmp", flags: Flags()) else {
+        guard case .failure(let problems) = NodeSettings.load(file: "/tmp", flags: CommandLineFlags()) else {
             Issue.record("loaded")
             return
         }
@@ -124,9 +124,9 @@ import Testing
 
     @Test func `a file is read from the disk, up to its limit`() throws {
         let file = try TemporaryFile("{\"role\": \"master\"}")
-        #expect(try NodeSettings.load(file: file.path, flags: Flags()).get().role == .master)
+        #expect(try NodeSettings.load(file: file.path, flags: CommandLineFlags()).get().role == .master)
         let large = try TemporaryFile(String(repeating: " ", count: 1 << 20) + "{}")
-        guard case .failure(let problems) = NodeSettings.load(file: large.path, flags: Flags()) else {
+        guard case .failure(let problems) = NodeSettings.load(file: large.path, flags: CommandLineFlags()) else {
             Issue.record("loaded")
             return
         }
@@ -147,16 +147,16 @@ import Testing
     @Test func `a reload tells what it can change from what needs a restart`() {
         let old = NodeSettings(role: .master)
         var new = old
-        new.limits.idleMs = 5
+        new.limits.idleTimeoutMs = 5
         new.replication.heartbeatMs = 200
         new.log.format = .json
         new.cluster.name = "other"
-        let (changed, fixed) = NodeSettings.reloadable(from: old, to: new)
+        let (changed, fixed) = NodeSettings.changedKeys(from: old, to: new)
         #expect(changed == ["limits.idleMs", "replication.heartbeatMs"])
         #expect(fixed == ["cluster.name", "log.format"])
         var now = old
         now.reload(from: new)
-        #expect(NodeSettings.reloadable(from: now, to: new) == ([], fixed))
+        #expect(NodeSettings.changedKeys(from: now, to: new) == ([], fixed))
     }
 
     @Test func `what a reload can change is what can change without harm`() {

@@ -8,8 +8,8 @@ import Testing
         var repeats = LogRateLimiter<Int>()
         var written: [(Int, Int)] = []
         for now in stride(from: 0, through: durationMs, by: 50) {
-            if now % periodMs == 0, let count = repeats.came("a", now, nowMs: now) { written.append((now, count)) }
-            if now % 1000 == 0 { written += repeats.due(nowMs: now).map { (now, $0.count) } }
+            if now % periodMs == 0, let count = repeats.recordOccurrence("a", now, nowMs: now) { written.append((now, count)) }
+            if now % 1000 == 0 { written += repeats.popDueSummaries(nowMs: now).map { (now, $0.count) } }
         }
         return written
     }
@@ -26,16 +26,16 @@ import Testing
 
     @Test func `what comes again after a long time is news`() {
         var repeats = LogRateLimiter<Int>()
-        #expect(repeats.came("a", 1, nowMs: 0) == 1)
-        #expect(repeats.came("a", 1, nowMs: 500) == nil)
-        #expect(repeats.came("b", 1, nowMs: 500) == 1)
-        #expect(repeats.due(nowMs: 1000).map(\.agoMs) == [500])
-        #expect(repeats.came("a", 1, nowMs: 60_000) == 1)
-        #expect(repeats.came("a", 1, nowMs: 60_100) == nil)
+        #expect(repeats.recordOccurrence("a", 1, nowMs: 0) == 1)
+        #expect(repeats.recordOccurrence("a", 1, nowMs: 500) == nil)
+        #expect(repeats.recordOccurrence("b", 1, nowMs: 500) == 1)
+        #expect(repeats.popDueSummaries(nowMs: 1000).map(\.agoMs) == [500])
+        #expect(repeats.recordOccurrence("a", 1, nowMs: 60_000) == 1)
+        #expect(repeats.recordOccurrence("a", 1, nowMs: 60_100) == nil)
     }
 
     @Test func `times in a line don't make it another, names and addresses do`() {
-        func key(_ why: String, _ slave: String = "2@10.0.0.1:7001") -> String { LogRateLimiter<Int>.key("m", [("slave", slave), ("why", why)]) }
+        func key(_ why: String, _ slave: String = "2@10.0.0.1:7001") -> String { LogRateLimiter<Int>.deduplicationKey("m", [("slave", slave), ("why", why)]) }
         #expect(key("nothing came for 10023 ms") == key("nothing came for 10011 ms"))
         #expect(key("x") != key("y"))
         #expect(key("x") != key("x", "3@10.0.0.1:7001"))

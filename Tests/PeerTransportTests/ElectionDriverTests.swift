@@ -20,14 +20,14 @@ import Testing
 
         init(_ configuration: Configuration) { self.configuration = configuration }
 
-        var standing: VoterState? { VoterState(logEnd: .start, configuration: configuration, isElectable: true) }
-        func standing(isAsked: Bool) -> VoterState? { standing }
-        func began(_ epoch: Epoch) {}
-        func lead(_ epoch: Epoch) { led.append(epoch) }
+        var voterState: VoterState? { VoterState(logEnd: .start, configuration: configuration, isElectable: true) }
+        func voterState(isAsked: Bool) -> VoterState? { voterState }
+        func epochBegan(_ epoch: Epoch) {}
+        func startLeading(_ epoch: Epoch) { led.append(epoch) }
         func follow(_ leader: NodeID?, _ epoch: Epoch) { followed.append(leader) }
         func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {}
         func install(members text: String) {}
-        func keep(_ record: InSyncRecord) -> InSyncRecord? {
+        func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? {
             kept.append(record)
             return record
         }
@@ -53,11 +53,11 @@ import Testing
         let id = try node(number)
         let request = VoteRequest(kind: .vote, epoch: Epoch(rawValue: epoch), logEnd: .start, stamp: host.configuration.stamp)
         return try await onLoop { _ in
-            driver.answer(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }.first
+            driver.handleRequest(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }.first
         }
     }
 
-    private func storedState(_ made: TestContext) throws -> HardState? { try NodeDirectory.stored(in: made.path)?.0.hardState }
+    private func storedState(_ made: TestContext) throws -> HardState? { try NodeDirectory.readStoredState(in: made.path)?.0.hardState }
 
     @Test func `a vote is on disk when it is given, and no other node gets one in that epoch`() async throws {
         try await withDriver([1, 2, 3]) { driver, host, made in
@@ -89,22 +89,22 @@ import Testing
             let away = made.path + ".away"
             let master = try node(2)
             #expect(rename(made.path, away) == 0)
-            let refused = try await onLoop { _ in driver.answer(.record(record), from: master, uuid: "u2") }
+            let refused = try await onLoop { _ in driver.handleRequest(.storeInSyncRecord(record), from: master, uuid: "u2") }
             #expect(refused == [.epoch(Epoch(rawValue: 5))] && host.kept == [])
             #expect(rename(away, made.path) == 0)
-            let kept = try await onLoop { _ in driver.answer(.record(record), from: master, uuid: "u2") }
-            #expect(kept == [.epoch(Epoch(rawValue: 5)), .record(record)] && host.kept == [record])
+            let kept = try await onLoop { _ in driver.handleRequest(.storeInSyncRecord(record), from: master, uuid: "u2") }
+            #expect(kept == [.epoch(Epoch(rawValue: 5)), .inSyncRecord(record)] && host.kept == [record])
         }
     }
 
     @Test func `another folder under a member's id has no say`() async throws {
         try await withDriver([1, 2, 3]) { driver, host, made in
-            let ask = ElectionRequest.leads(Epoch(rawValue: 9), byForce: false)
+            let ask = ElectionRequest.announceLeader(Epoch(rawValue: 9), byForce: false)
             let master = try node(2)
-            let told = try await onLoop { _ in driver.answer(ask, from: master, uuid: "another") }
-            #expect(told == [.members(made.context.membership.text)])
+            let told = try await onLoop { _ in driver.handleRequest(ask, from: master, uuid: "another") }
+            #expect(told == [.memberList(made.context.membership.text)])
             #expect(driver.leader == nil && host.followed == [])
-            #expect(try await onLoop { _ in driver.answer(ask, from: master, uuid: "u2") } == [.epoch(Epoch(rawValue: 9))])
+            #expect(try await onLoop { _ in driver.handleRequest(ask, from: master, uuid: "u2") } == [.epoch(Epoch(rawValue: 9))])
             #expect(driver.leader == master && host.followed.last == .some(master))
         }
     }

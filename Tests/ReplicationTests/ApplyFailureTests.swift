@@ -7,20 +7,20 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 @Suite struct ApplyErrorKinds {
     @Test func `what does not fit is lasting, and so is every error that nobody thought of`() {
         for error in [1032, 1062, 1146, 1050, 1054, 1064, 1118, 1194, 1452, 1594, 1677, 1932, 1950, 4242] {
-            #expect(ApplyErrorKind(error: error, explanation: "") == .lasting, "\(error)")
+            #expect(ApplyErrorKind(error: error, explanation: "") == .permanent, "\(error)")
         }
     }
 
     @Test func `locks, ended threads and broken connections pass`() {
-        for error in [0, 1205, 1213, 1317, 1927, 1053, 2013] { #expect(ApplyErrorKind(error: error, explanation: "") == .passing, "\(error)") }
+        for error in [0, 1205, 1213, 1317, 1927, 1053, 2013] { #expect(ApplyErrorKind(error: error, explanation: "") == .transient, "\(error)") }
     }
 
     @Test func `a full disk is one, by whatever number it comes`() {
-        for error in [1021, 1114, 1026, 20] { #expect(ApplyErrorKind(error: error, explanation: "") == .resources, "\(error)") }
+        for error in [1021, 1114, 1026, 20] { #expect(ApplyErrorKind(error: error, explanation: "") == .outOfResources, "\(error)") }
         let temporary = #"Error writing file '/tmp/x/ML4f' (Errcode: 28 "No space left on device")"#
-        for error in [3, 1030, 1105] { #expect(ApplyErrorKind(error: error, explanation: temporary) == .resources, "\(error)") }
-        #expect(ApplyErrorKind(error: 1030, explanation: #"Got error 28 "No space left on device" from storage engine InnoDB"#) == .resources)
-        #expect(ApplyErrorKind(error: 1030, explanation: "Got error 128 from storage engine") == .lasting)
+        for error in [3, 1030, 1105] { #expect(ApplyErrorKind(error: error, explanation: temporary) == .outOfResources, "\(error)") }
+        #expect(ApplyErrorKind(error: 1030, explanation: #"Got error 28 "No space left on device" from storage engine InnoDB"#) == .outOfResources)
+        #expect(ApplyErrorKind(error: 1030, explanation: "Got error 128 from storage engine") == .permanent)
     }
 }
 
@@ -33,7 +33,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
         ApplyMonitor.ReplicaThreadStatus(applies: applies, receives: receives, error: error, explanation: explanation, applied: at(applied))
     }
 
-    private mutating func saw(_ look: ApplyMonitor.ReplicaThreadStatus, _ nowMs: Int = 0) -> Bool? { watch.saw(look, nowMs: nowMs)?.isLasting }
+    private mutating func saw(_ look: ApplyMonitor.ReplicaThreadStatus, _ nowMs: Int = 0) -> Bool? { watch.recordSample(look, nowMs: nowMs)?.isPermanent }
 
     @Test mutating func `an error that does not pass is believed when another attempt ends in it`() {
         #expect(saw(look(1062)) == false)
@@ -62,9 +62,9 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     }
 
     @Test mutating func `it is told where, what, and by which number`() {
-        let told = watch.saw(look(1146, "Table 'd.t' doesn't exist"), nowMs: 0)?.description
+        let told = watch.recordSample(look(1146, "Table 'd.t' doesn't exist"), nowMs: 0)?.description
         #expect(told == "the transaction after 0-1-5 can't be applied: error 1146: Table 'd.t' doesn't exist")
-        let ended = watch.saw(look(0, ""), nowMs: 0)?.description
+        let ended = watch.recordSample(look(0, ""), nowMs: 0)?.description
         #expect(ended == "the transaction after 0-1-5 can't be applied: its replica threads are not running")
     }
 }
@@ -75,44 +75,44 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     private func trouble(after: UInt64) -> ApplyFailure { ApplyFailure(error: 1032, explanation: "", after: at(after), isLasting: true) }
 
     @Test mutating func `a slave is rebuilt once for each transaction`() {
-        #expect(rule.verdict(trouble(after: 5), nowMs: 0) == .rebuild)
-        rule.rebuilt(after: at(5), isInUse: true, nowMs: 0)
-        #expect(rule.verdict(trouble(after: 5), nowMs: 1_000_000) == .spent)
-        #expect(rule.verdict(trouble(after: 4), nowMs: 1_000_000) == .spent)
-        #expect(rule.verdict(trouble(after: 6), nowMs: 1_000_000) == .rebuild)
-        #expect(rule.rebuilds == 1)
+        #expect(rule.decide(trouble(after: 5), nowMs: 0) == .rebuild)
+        rule.recordRebuild(after: at(5), isInUse: true, nowMs: 0)
+        #expect(rule.decide(trouble(after: 5), nowMs: 1_000_000) == .alreadyTried)
+        #expect(rule.decide(trouble(after: 4), nowMs: 1_000_000) == .alreadyTried)
+        #expect(rule.decide(trouble(after: 6), nowMs: 1_000_000) == .rebuild)
+        #expect(rule.rebuildCount == 1)
     }
 
     @Test mutating func `a copy that was put back counts as tried, and not as a rebuild`() {
-        rule.rebuilt(after: at(5), isInUse: false, nowMs: 0)
-        #expect(rule.verdict(trouble(after: 5), nowMs: 0) == .spent)
-        #expect(rule.rebuilds == 0)
+        rule.recordRebuild(after: at(5), isInUse: false, nowMs: 0)
+        #expect(rule.decide(trouble(after: 5), nowMs: 0) == .alreadyTried)
+        #expect(rule.rebuildCount == 0)
     }
 
     @Test mutating func `one rebuild after the other has longer and longer pauses before it`() {
         var now = 0
         var pauses: [Int] = []
         for number in 1...12 {
-            rule.rebuilt(after: at(UInt64(number)), isInUse: true, nowMs: now)
-            guard case .wait(let pause) = rule.verdict(trouble(after: UInt64(number + 1)), nowMs: now) else {
+            rule.recordRebuild(after: at(UInt64(number)), isInUse: true, nowMs: now)
+            guard case .wait(let pause) = rule.decide(trouble(after: UInt64(number + 1)), nowMs: now) else {
                 Issue.record("no pause after rebuild \(number)")
                 return
             }
             pauses.append(pause)
             now += pause
-            #expect(rule.verdict(trouble(after: UInt64(number + 1)), nowMs: now) == .rebuild)
+            #expect(rule.decide(trouble(after: UInt64(number + 1)), nowMs: now) == .rebuild)
         }
         #expect(pauses.prefix(3) == [10_000, 20_000, 40_000])
-        #expect(pauses.last == RebuildPolicy.pauseMsMax)
+        #expect(pauses.last == RebuildPolicy.backoffMsMax)
         // After a long time of peace it is as at first.
-        now += 2 * RebuildPolicy.pauseMsMax
-        rule.rebuilt(after: at(20), isInUse: true, nowMs: now)
-        #expect(rule.verdict(trouble(after: 21), nowMs: now) == .wait(milliseconds: RebuildPolicy.backoffInitialMs))
+        now += 2 * RebuildPolicy.backoffMsMax
+        rule.recordRebuild(after: at(20), isInUse: true, nowMs: now)
+        #expect(rule.decide(trouble(after: 21), nowMs: now) == .wait(milliseconds: RebuildPolicy.backoffInitialMs))
     }
 
     @Test mutating func `an operator's word makes all of it undone`() {
-        rule.rebuilt(after: at(5), isInUse: true, nowMs: 0)
-        rule.forget()
-        #expect(rule.verdict(trouble(after: 5), nowMs: 0) == .rebuild)
+        rule.recordRebuild(after: at(5), isInUse: true, nowMs: 0)
+        rule.forgetAttempts()
+        #expect(rule.decide(trouble(after: 5), nowMs: 0) == .rebuild)
     }
 }

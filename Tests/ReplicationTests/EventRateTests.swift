@@ -4,7 +4,7 @@ import Testing
 @Suite struct EventRateTests {
     private func rate(everyMs: Int, count: Int) -> Int {
         var rate = EventRate()
-        for number in 0..<count { rate.count(nowMs: 1_000_000 + number * everyMs) }
+        for number in 0..<count { rate.record(nowMs: 1_000_000 + number * everyMs) }
         return rate.perSecond
     }
 
@@ -16,17 +16,17 @@ import Testing
 
     @Test func `many at once count as many`() {
         var rate = EventRate()
-        for number in 0..<100 { rate.count(8, nowMs: 1_000_000 + number * 4) }
+        for number in 0..<100 { rate.record(8, nowMs: 1_000_000 + number * 4) }
         #expect((1900...2100).contains(rate.perSecond))
     }
 
     @Test func `a burst after a rest is no rate yet`() {
         var rate = EventRate()
-        for _ in 0..<10_000 { rate.count(nowMs: 5000) }
+        for _ in 0..<10_000 { rate.record(nowMs: 5000) }
         #expect(rate.perSecond == 0)
-        rate.count(nowMs: 5020)
+        rate.record(nowMs: 5020)
         #expect(rate.perSecond == 500_000)
-        rate.count(nowMs: 65_020)
+        rate.record(nowMs: 65_020)
         #expect(rate.perSecond == 0)
     }
 }

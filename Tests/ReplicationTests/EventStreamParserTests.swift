@@ -21,7 +21,7 @@ private func rows(bytes count: Int) -> [UInt8] {
 
 /// A transaction with a large event behind its GTID event.
 private func transaction(_ sequence: UInt64, rows count: Int) throws -> [UInt8] {
-    var events = try #require(EpochMarker.group(gtid(sequence), timestamp: 0, checksum: sum))
+    var events = try #require(EpochMarker.encodeTransaction(gtid(sequence), timestamp: 0, checksum: sum))
     let head = try #require(events.withUnsafeBytes { EventHeader($0) })
     events.insert(contentsOf: rows(bytes: count), at: head.eventBytes)
     return events
@@ -58,7 +58,7 @@ private struct Written {
         while at < all.count {
             let end = min(all.count, at + step * step * step * 7)
             var actions: [ReceiverMachine.Action] = []
-            try intake.take(Array(all[at..<end]), isMore: at > 0, &actions)
+            try intake.consume(Array(all[at..<end]), isMore: at > 0, &actions)
             written.take(actions)
             at = end
             #expect(written.through.isEmpty == (at < first.count), "\(at) of \(first.count)")
@@ -73,7 +73,7 @@ private struct Written {
             var (intake, written) = (EventStreamParser(sum), Written())
             for bytes in [first + second[..<cut], second] {
                 var actions: [ReceiverMachine.Action] = []
-                try intake.take(bytes, isMore: false, &actions)
+                try intake.consume(bytes, isMore: false, &actions)
                 written.take(actions)
             }
             #expect(written.bytes == first + second && written.through.last == gtid(2), "cut at \(cut)")
@@ -84,8 +84,8 @@ private struct Written {
         var damaged = try transaction(1, rows: 50_000)
         damaged[30_000] ^= 1
         var (intake, actions) = (EventStreamParser(sum), [ReceiverMachine.Action]())
-        try intake.take(Array(damaged[..<20_000]), isMore: false, &actions)
-        #expect(throws: LinkRefusal.self) { try intake.take(Array(damaged[20_000...]), isMore: true, &actions) }
+        try intake.consume(Array(damaged[..<20_000]), isMore: false, &actions)
+        #expect(throws: LinkRefusal.self) { try intake.consume(Array(damaged[20_000...]), isMore: true, &actions) }
         #expect(!actions.contains { if case .append(_, .some, _) = $0 { true } else { false } })
     }
 }
@@ -96,8 +96,8 @@ private struct Written {
             var events = EventsFrameBuilder()
             let bytes = (0..<9000).map { UInt8(truncatingIfNeeded: $0) }
             bytes.withUnsafeBytes { events.append($0, isMore: isMore) }
-            var (waiting, wire, reader) = (PendingEventsFrame(events.take()), [UInt8](), FrameReader())
-            while !waiting.isSent { waiting.takeNext(waiting.nextBytes(upTo: pieceBytes), into: &wire) }
+            var (waiting, wire, reader) = (PendingEventsFrame(events.finishFrame()), [UInt8](), FrameReader())
+            while !waiting.isFullySent { waiting.appendNextFrame(waiting.nextFrameBytes(upTo: pieceBytes), into: &wire) }
             wire.withUnsafeBytes { reader.append($0) }
             var found: [UInt8] = []
             while let frame = try reader.next() {
@@ -107,17 +107,17 @@ private struct Written {
                 default: Issue.record("\(frame)")
                 }
             }
-            #expect(found == bytes && reader.logBytes == UInt64(wire.count))
+            #expect(found == bytes && reader.logBytesRead == UInt64(wire.count))
         }
     }
 
     @Test func `of what is told again and again only the newest waits`() {
         var news = CoalescedControlFrames()
         for sequence in 1...1000 as ClosedRange<UInt64> {
-            news.committed = .upTo(Position(gtid(sequence)))
-            news.members = "list \(sequence)"
+            news.commitLimit = .upTo(Position(gtid(sequence)))
+            news.memberListText = "list \(sequence)"
         }
-        let (told, rest) = (news.take(), news.take())
+        let (told, rest) = (news.takeFrames(), news.takeFrames())
         #expect(told == [.members("list 1000"), .committed(.upTo(Position(gtid(1000))))] && rest.isEmpty)
     }
 }

@@ -31,7 +31,7 @@ private struct SlowLink {
                 let isRight = window.taken(upTo: taken, nowMs: nowMs)
                 #expect(isRight)
             }
-            while case let bytes = window.pieceBytes, window.admits(bytes) {
+            while case let bytes = window.pieceBytesMax, window.hasRoom(bytes) {
                 window.sent(bytes, nowMs: nowMs)
                 sent += UInt64(bytes)
                 freeMs = max(freeMs, nowMs) + bytes / bytesPerMs
@@ -63,17 +63,17 @@ private struct SlowLink {
         var total: UInt64 = 0
         for nowMs in 1...20 {
             for _ in 0..<2 {
-                total += UInt64(window.pieceBytes)
-                window.sent(window.pieceBytes, nowMs: nowMs)
+                total += UInt64(window.pieceBytesMax)
+                window.sent(window.pieceBytesMax, nowMs: nowMs)
             }
             _ = window.taken(upTo: total, nowMs: nowMs)
         }
-        #expect(window.pieceBytes > 1 << 20)
+        #expect(window.pieceBytesMax > 1 << 20)
         window.sent(1, nowMs: 100)
-        #expect(window.pieceBytes > 1 << 20)
+        #expect(window.pieceBytesMax > 1 << 20)
         _ = window.taken(upTo: total + 1, nowMs: 100)
         window.sent(1, nowMs: 1000)
-        #expect(window.pieceBytes == FlowControlWindow.bytesMin / 2)
+        #expect(window.pieceBytesMax == FlowControlWindow.bytesMin / 2)
     }
 
     @Test func `a slave can't have taken more than was sent`() {

@@ -49,16 +49,16 @@ private func segment(_ number: UInt32, _ after: UInt64, _ last: UInt64) -> Journ
 @Suite struct LagTrackerTests {
     @Test func `lag is the age of the first position that is missing`() {
         var lag = LagTracker()
-        lag.passed(at(1), nowMs: 1000)
-        lag.passed(at(2), nowMs: 1100)
-        lag.passed(at(3), nowMs: 1200)
+        lag.recordMasterPosition(at(1), nowMs: 1000)
+        lag.recordMasterPosition(at(2), nowMs: 1100)
+        lag.recordMasterPosition(at(3), nowMs: 1200)
         #expect(lag.lagMs(of: at(1), master: at(3), nowMs: 1500) == 400)
         #expect(lag.lagMs(of: at(3), master: at(3), nowMs: 1500) == 0)
     }
 
     @Test func `memory stays bounded however far a slave is behind`() {
         var lag = LagTracker()
-        for step in 1...100_000 { lag.passed(at(UInt64(step)), nowMs: step * 20) }
+        for step in 1...100_000 { lag.recordMasterPosition(at(UInt64(step)), nowMs: step * 20) }
         let told = lag.lagMs(of: .start, master: at(100_000), nowMs: 100_000 * 20)
         #expect(told >= 100_000 * 20 - 40)
         for behind in [100, 5000, 50_000, 99_990] {

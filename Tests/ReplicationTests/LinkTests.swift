@@ -28,12 +28,12 @@ private struct Pair {
     init(master: LinkIdentity = identity(), slave: LinkIdentity = identity()) throws {
         self.master = SenderMachine(
             master, master: try #require(one), epoch: .first, nonce: [UInt8](repeating: 9, count: 32), timeoutMs: 1000, nowMs: 0)
-        self.slave = ReceiverMachine(slave, hello: hello(slave.cluster), checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
+        self.slave = ReceiverMachine(slave, hello: hello(slave.clusterName), checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
     }
 
     /// The master's answer to the slave's greeting, over the wire's own bytes.
     mutating func greet() throws -> [SenderMachine.Action] {
-        guard case .send(let challenge) = master.opening.first else { return [] }
+        guard case .send(let challenge) = master.initialActions.first else { return [] }
         let greeting = slave.received(try wire(challenge), nowMs: 0)
         guard case .send(let hello) = greeting.first else { return [] }
         return master.received(try wire(hello), nowMs: 0)
@@ -73,18 +73,18 @@ private func wire(_ frame: Frame) throws -> Frame {
         #expect(pair.master.received(.resume(ends), nowMs: 0) == [.resume(ends)])
         let common = Position(GTID("0-257-7"))
         let ack = Frame.Ack(received: common, applied: .start, state: .streaming, heartbeat: 0)
-        #expect(pair.slave.progressed(ack).isEmpty, "nothing is acknowledged before the logs are known to be one")
+        #expect(pair.slave.reportProgress(ack).isEmpty, "nothing is acknowledged before the logs are known to be one")
         #expect(pair.slave.received(.resumeAt(common), nowMs: 0) == [.resumeAt(common)])
-        #expect(pair.slave.progressed(ack).isEmpty)
-        pair.slave.matched()
-        #expect(pair.slave.progressed(ack) == [.send(.ack(ack))])
+        #expect(pair.slave.reportProgress(ack).isEmpty)
+        pair.slave.logsMatched()
+        #expect(pair.slave.reportProgress(ack) == [.send(.ack(ack))])
     }
 
     @Test func `each piece for the journal is of one writer, wherever a frame ends`() throws {
         let written: [(UInt32, UInt64)] = [(1, 1), (1, 2), (258, 3), (258, 4), (515, 5)]
         let unsummed: Checksum = { crc, _ in crc }
         let groups = written.compactMap { server, sequence in
-            EpochMarker.group(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: unsummed)
+            EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: unsummed)
         }
         try #require(groups.count == written.count)
         let all = groups.flatMap { $0 }
@@ -99,14 +99,14 @@ private func wire(_ frame: Frame) throws -> Frame {
             _ = pair.slave.received(welcome, nowMs: 0)
             _ = pair.slave.resume([])
             _ = pair.slave.received(.resumeAt(.start), nowMs: 0)
-            pair.slave.matched()
+            pair.slave.logsMatched()
             let actions = [Array(all[..<cut]), Array(all[cut...])].flatMap { pair.slave.received(.events($0), nowMs: 0) }
             var history: [GTID] = []
             var bytes: [UInt8] = []
             var wholeEnds: [Int] = []
             for case .append(let piece, let through, let wholeBytes) in actions {
                 if let through {
-                    if history.last?.server == through.server { history.removeLast() }
+                    if history.last?.serverID == through.serverID { history.removeLast() }
                     history.append(through)
                     wholeEnds.append(bytes.count + wholeBytes)
                 }
@@ -121,7 +121,7 @@ private func wire(_ frame: Frame) throws -> Frame {
     @Test func `a transaction that is not the next one ends the link, and both positions are told`() throws {
         let unsummed: Checksum = { crc, _ in crc }
         func group(_ server: UInt32, _ sequence: UInt64) throws -> [UInt8] {
-            try #require(EpochMarker.group(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: unsummed))
+            try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: server, sequence: sequence), timestamp: 0, checksum: unsummed))
         }
         let cases: [(String, [UInt8], String?)] = [
             ("0-1-7", try group(1, 9), "transaction 0-1-9 comes after 0-1-7: what is between them is missing"),
@@ -138,7 +138,7 @@ private func wire(_ frame: Frame) throws -> Frame {
             _ = pair.slave.received(welcome, nowMs: 0)
             _ = pair.slave.resume([])
             _ = pair.slave.received(.resumeAt(Position(GTID(resumed))), nowMs: 0)
-            pair.slave.matched()
+            pair.slave.logsMatched()
             let actions = pair.slave.received(.events(next), nowMs: 0)
             guard let words else {
                 #expect(actions.count == 1 && pair.slave.isReceiving)
@@ -182,7 +182,7 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `a node of another cluster is refused by name`() throws {
         var pair = try Pair(slave: identity("other"))
-        guard case .send(let challenge) = pair.master.opening.first,
+        guard case .send(let challenge) = pair.master.initialActions.first,
             case .send(.refused(let refusal)) = pair.slave.received(challenge, nowMs: 0).first
         else {
             Issue.record("not refused")
@@ -199,7 +199,7 @@ private func wire(_ frame: Frame) throws -> Frame {
     @Test(arguments: [(nil, UInt8(7)), (UInt8(7), nil)] as [(UInt8?, UInt8?)])
     func `a secret on one side only is told as that`(master: UInt8?, slave: UInt8?) throws {
         var pair = try Pair(master: identity(key: master), slave: identity(key: slave))
-        guard case .send(let challenge) = pair.master.opening.first,
+        guard case .send(let challenge) = pair.master.initialActions.first,
             case .send(.refused(let refusal)) = pair.slave.received(challenge, nowMs: 0).first
         else {
             Issue.record("not refused")
@@ -210,7 +210,7 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `what kind of node greets is proved with the rest`() throws {
         var pair = try Pair()
-        guard case .send(let challenge) = pair.master.opening.first,
+        guard case .send(let challenge) = pair.master.initialActions.first,
             case .send(.hello(var greeting)) = pair.slave.received(challenge, nowMs: 0).first
         else {
             Issue.record("no greeting")
@@ -227,7 +227,7 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `a greeting can't be replayed on another link`() throws {
         var first = try Pair()
-        guard case .send(let challenge) = first.master.opening.first, case .send(let greeting) = first.slave.received(challenge, nowMs: 0).first
+        guard case .send(let challenge) = first.master.initialActions.first, case .send(let greeting) = first.slave.received(challenge, nowMs: 0).first
         else {
             Issue.record("no greeting")
             return
@@ -252,10 +252,10 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `a silent peer is given up, a talking one is not`() throws {
         var pair = try Pair()
-        #expect(pair.master.ticked(nowMs: 1000).isEmpty)
-        #expect(!pair.master.ticked(nowMs: 1001).isEmpty)
-        #expect(pair.slave.ticked(nowMs: 900).isEmpty)
-        #expect(!pair.slave.ticked(nowMs: 1500).isEmpty)
+        #expect(pair.master.checkTimeout(nowMs: 1000).isEmpty)
+        #expect(!pair.master.checkTimeout(nowMs: 1001).isEmpty)
+        #expect(pair.slave.checkTimeout(nowMs: 900).isEmpty)
+        #expect(!pair.slave.checkTimeout(nowMs: 1500).isEmpty)
     }
 }
 
@@ -272,7 +272,7 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     private func answer(_ uuid: String, _ members: [UInt32: String]) throws -> Frame? {
         var (master, slave) = try pair(uuid, members)
-        guard case .send(let challenge) = master.opening.first, case .send(let frame) = slave.received(try wire(challenge), nowMs: 0).first else {
+        guard case .send(let challenge) = master.initialActions.first, case .send(let frame) = slave.received(try wire(challenge), nowMs: 0).first else {
             return nil
         }
         _ = master.received(frame, nowMs: 0)
@@ -304,7 +304,7 @@ private func wire(_ frame: Frame) throws -> Frame {
     @Test func `a slave takes neither the master's own id nor that of another folder`() throws {
         for (id, members) in [(1, [:]), (3, [1: "m", 3: "c"])] as [(UInt32, [UInt32: String])] {
             var (master, slave) = try pair("m", members)
-            guard case .send(let challenge) = master.opening.first, case .send(let greeting) = slave.received(challenge, nowMs: 0).first else {
+            guard case .send(let challenge) = master.initialActions.first, case .send(let greeting) = slave.received(challenge, nowMs: 0).first else {
                 Issue.record("no greeting")
                 return
             }
@@ -351,7 +351,7 @@ private func wire(_ frame: Frame) throws -> Frame {
         func framed(_ count: Int, _ pack: @escaping (UnsafeRawBufferPointer) -> [UInt8]?) throws -> Frame? {
             var events = EventsFrameBuilder()
             [UInt8](repeating: 9, count: count).withUnsafeBytes { events.append($0) }
-            let bytes = events.take(pack)
+            let bytes = events.finishFrame(pack)
             #expect(events.eventBytes == 0)
             var reader = FrameReader()
             bytes.withUnsafeBytes { reader.append($0) }

@@ -27,7 +27,7 @@ private struct Peers {
 
     /// The asker's answer to the challenge, as the answerer takes it.
     mutating func greet() -> [RPCServerMachine.Action] {
-        guard case .send(let challenge) = answerer.opening.first, case .send(let hello) = asker.received(challenge).first else { return [] }
+        guard case .send(let challenge) = answerer.initialActions.first, case .send(let hello) = asker.received(challenge).first else { return [] }
         return answerer.received(hello, nowMs: 0)
     }
 
@@ -42,10 +42,10 @@ private struct Peers {
         var peers = try Peers()
         #expect(peers.meet() == [.ready])
         for number in 0..<2 {
-            #expect(peers.asker.ask(["hold", nil]) == [.send(.ask(["hold", nil]))])
-            #expect(peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.answer(["hold", nil])])
-            #expect(peers.answerer.answered(.response([["7"]]), nowMs: number) == [.send(.response([["7"]]))])
-            #expect(peers.asker.received(.response([["7"]])) == [.answered(.response([["7"]]))])
+            #expect(peers.asker.sendRequest(["hold", nil]) == [.send(.ask(["hold", nil]))])
+            #expect(peers.answerer.received(.ask(["hold", nil]), nowMs: number) == [.executeRequest(["hold", nil])])
+            #expect(peers.answerer.sendResponse(.response([["7"]]), nowMs: number) == [.send(.response([["7"]]))])
+            #expect(peers.asker.received(.response([["7"]])) == [.responseReceived(.response([["7"]]))])
         }
     }
 
@@ -54,14 +54,14 @@ private struct Peers {
         var peers = try Peers(asker: asker, answerer: answerer)
         #expect(peers.meet() != [.ready])
         let ask = peers.answerer.received(.ask(["hold"]), nowMs: 0)
-        #expect(!ask.contains(.answer(["hold"])))
+        #expect(!ask.contains(.executeRequest(["hold"])))
     }
 
     @Test func `a proof for a slave's link opens no connection between peers`() throws {
         var peers = try Peers()
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
         var slave = ReceiverMachine(identity(), hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
-        guard case .send(let challenge) = peers.answerer.opening.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first else {
+        guard case .send(let challenge) = peers.answerer.initialActions.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first else {
             Issue.record("no greeting")
             return
         }
@@ -72,7 +72,7 @@ private struct Peers {
     @Test func `another node than the wanted one is asked nothing`() throws {
         var peers = try Peers(wanted: 3)
         #expect(peers.meet() == [])
-        #expect(peers.asker.ask(["hold"]) == [])
+        #expect(peers.asker.sendRequest(["hold"]) == [])
     }
 
     @Test func `a node of another folder under the id that was asked for does not answer for it`() throws {
@@ -82,7 +82,7 @@ private struct Peers {
             let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
             var asker = RPCClientMachine(identity, wanted: two, uuid: "old", hello: hello)
             let answerer = RPCServerMachine(identity, own: two, epoch: .first, nonce: [UInt8](repeating: 9, count: 32), idleMsMax: 1000, nowMs: 0)
-            guard case .send(let challenge) = answerer.opening.first else {
+            guard case .send(let challenge) = answerer.initialActions.first else {
                 Issue.record("nothing was said")
                 return
             }
@@ -97,7 +97,7 @@ private struct Peers {
                 Issue.record("it was not told")
                 return
             }
-            #expect(refusal.reason == .idTaken && sought.peer?.uuid == "ab")
+            #expect(refusal.reason == .idTaken && sought.clientHello?.uuid == "ab")
             #expect(asker.received(.welcome(Frame.Welcome(id: two, proof: []))) == [])
         }
     }
@@ -106,10 +106,10 @@ private struct Peers {
         var peers = try Peers()
         _ = peers.meet()
         _ = peers.answerer.received(.ask(["sum"]), nowMs: 10)
-        #expect(peers.answerer.ticked(nowMs: 5000) == [])
-        _ = peers.answerer.answered(.response([]), nowMs: 5000)
-        #expect(peers.answerer.ticked(nowMs: 5900) == [])
-        #expect(peers.answerer.ticked(nowMs: 6001).count == 2)
+        #expect(peers.answerer.checkIdleTimeout(nowMs: 5000) == [])
+        _ = peers.answerer.sendResponse(.response([]), nowMs: 5000)
+        #expect(peers.answerer.checkIdleTimeout(nowMs: 5900) == [])
+        #expect(peers.answerer.checkIdleTimeout(nowMs: 6001).count == 2)
     }
 
     @Test(arguments: [Frame.ask([]), .ask(["a", nil, ""]), .response([]), .response([["a", nil], []]), .requestFailed(["busy", nil])])

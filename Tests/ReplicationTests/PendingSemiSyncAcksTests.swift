@@ -20,24 +20,24 @@ import Testing
 
     private func places(_ name: String = "binlog.000001") -> PendingSemiSyncAcks {
         var places = PendingSemiSyncAcks()
-        rotate(name).withUnsafeBytes { places.passed($0) }
+        rotate(name).withUnsafeBytes { places.trackEvent($0) }
         return places
     }
 
     @Test func `a transaction beyond 4 GiB ends at the right offset when its events have no end positions`() {
         var places = places()
-        event(162, end: 1000).withUnsafeBytes { places.passed($0) }
+        event(162, end: 1000).withUnsafeBytes { places.trackEvent($0) }
         // The header of a rows event of 1 GiB.
         var rows = event(23, end: 0)
         rows.replaceSubrange(9..<13, with: [0, 0, 0, 0x40])
-        for _ in 0..<9 { rows.withUnsafeBytes { places.passed($0) } }
+        for _ in 0..<9 { rows.withUnsafeBytes { places.trackEvent($0) } }
         end(1, at: (1 << 30) + 1019, &places)
         #expect(places.release(upTo: position(1))?.offset == (9 << 30) + 1019)
     }
 
     private func end(_ sequence: Int, at offset: UInt32, _ places: inout PendingSemiSyncAcks) {
-        event(16, end: offset).withUnsafeBytes { places.passed($0) }
-        places.waits(position(sequence))
+        event(16, end: offset).withUnsafeBytes { places.trackEvent($0) }
+        places.addWaitingCommit(position(sequence))
     }
 
     @Test func `the last place that is covered is released, once`() {
@@ -48,7 +48,7 @@ import Testing
         #expect(places.release(upTo: .start) == nil)
         #expect(places.release(upTo: position(2)) == BinlogCoordinates(file: Array("binlog.000001".utf8), offset: 500))
         #expect(places.release(upTo: position(2)) == nil)
-        rotate("binlog.000002").withUnsafeBytes { places.passed($0) }
+        rotate("binlog.000002").withUnsafeBytes { places.trackEvent($0) }
         end(4, at: 300, &places)
         #expect(places.release(upTo: position(9)) == BinlogCoordinates(file: Array("binlog.000002".utf8), offset: 300))
     }

@@ -16,7 +16,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 4, address: "h:1", nonce: [5], proof: [])
         joiner = RPCClientMachine(identity, wanted: two, hello: hello)
         donor = RPCServerMachine(identity, own: two, epoch: .first, nonce: [9], idleMsMax: 1000, nowMs: 0)
-        for case .send(let challenge) in donor.opening {
+        for case .send(let challenge) in donor.initialActions {
             for case .send(let hello) in joiner.received(challenge) {
                 for case .send(let welcome) in donor.received(hello, nowMs: 0) { _ = joiner.received(welcome) }
             }
@@ -30,12 +30,12 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     @Test mutating func `who asks for a snapshot waits its turn, gets the pieces and the end`() {
         #expect(joiner.requestSnapshot(.logical) == [.send(.snapshotWanted(.logical))])
         #expect(donor.received(.snapshotWanted(.logical), nowMs: 0) == [.sendSnapshot(.logical)])
-        #expect(donor.ticked(nowMs: 5000).isEmpty, "who takes a snapshot need not ask for anything")
+        #expect(donor.checkIdleTimeout(nowMs: 5000).isEmpty, "who takes a snapshot need not ask for anything")
         #expect(joiner.received(.snapshotQueued(ahead: 2)) == [.snapshot(.queued(ahead: 2))])
         #expect(joiner.received(.snapshotData([1, 2])) == [.snapshot(.piece([1, 2]))])
         #expect(joiner.received(.snapshotQueued(ahead: 0)) == [.snapshot(.queued(ahead: 0))])
         #expect(joiner.received(.snapshotData([3])) == [.snapshot(.piece([3]))])
-        #expect(donor.given(done(3), nowMs: 5000) == [.send(.snapshotDone(done(3)))])
+        #expect(donor.finishSnapshot(done(3), nowMs: 5000) == [.send(.snapshotDone(done(3)))])
         #expect(joiner.received(.snapshotDone(done(3))) == [.snapshot(.done(done(3)))])
     }
 
@@ -67,17 +67,17 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 0, address: "h:1", nonce: [5], proof: [])
         var slave = ReceiverMachine(identity, hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
         var master = SenderMachine(identity, master: one, epoch: .first, nonce: [9], timeoutMs: 1000, nowMs: 0)
-        for case .send(let challenge) in master.opening {
+        for case .send(let challenge) in master.initialActions {
             for case .send(let hello) in slave.received(challenge, nowMs: 0) { _ = master.received(hello, nowMs: 0) }
         }
         for case .send(let welcome) in master.admitted(two) { _ = slave.received(welcome, nowMs: 0) }
         let ack = Frame.Ack(received: .start, applied: .start, state: .takingSnapshot, heartbeat: 1)
-        #expect(slave.progressed(ack).isEmpty)
-        slave.watch()
-        #expect(slave.progressed(ack) == [.send(.ack(ack))])
+        #expect(slave.reportProgress(ack).isEmpty)
+        slave.useForHeartbeatsOnly()
+        #expect(slave.reportProgress(ack) == [.send(.ack(ack))])
         #expect(master.received(.ack(ack), nowMs: 0) == [.progressed(ack)])
         let heartbeat = Frame.Heartbeat(position: at(9), committed: .all, number: 2, clockMs: 0, nodes: [])
-        #expect(slave.received(.heartbeat(heartbeat), nowMs: 0) == [.heard(heartbeat)])
+        #expect(slave.received(.heartbeat(heartbeat), nowMs: 0) == [.heartbeatReceived(heartbeat)])
         #expect(slave.resume([]).isEmpty)
         #expect(slave.received(.events([1]), nowMs: 0).contains { if case .close = $0 { true } else { false } })
     }
@@ -93,7 +93,7 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
     /// Asked in this order by node 9.
     private func order(_ nodes: [NodeStatus], floor: Position = .start, sparesMaster: Bool = true) throws -> [UInt32] {
         let own = try #require(NodeID(rawValue: 9))
-        return SnapshotDonors.inOrder(nodes, own: own, floor: floor, sparesMaster: sparesMaster).map(\.id.rawValue)
+        return SnapshotDonors.byPreference(nodes, own: own, floor: floor, sparesMaster: sparesMaster).map(\.id.rawValue)
     }
 
     @Test func `slaves are asked first, the most advanced of them before the others, and the master last`() throws {
@@ -119,11 +119,11 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 @Suite struct SnapshotRuleTests {
     private let rule = SnapshotPolicy(replaysMax: 100)
 
-    private func need(written: Position = .start, applied: Position = .start, master: UInt64, gone: String? = nil) -> SnapshotPolicy.Need {
-        rule.need(SnapshotPolicy.Facts(written: written, applied: applied, master: at(master), gone: gone))
+    private func need(written: Position = .start, applied: Position = .start, master: UInt64, gone: String? = nil) -> SnapshotPolicy.Decision {
+        rule.decide(SnapshotPolicy.Inputs(written: written, applied: applied, master: at(master), gone: gone))
     }
 
-    private func takes(_ need: SnapshotPolicy.Need) -> Bool { if case .snapshot = need { true } else { false } }
+    private func takes(_ need: SnapshotPolicy.Decision) -> Bool { if case .snapshot = need { true } else { false } }
 
     @Test func `an empty slave replays a short history and copies a long one`() {
         #expect(need(master: 100) == .replay)
@@ -157,10 +157,10 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
 @Suite struct SnapshotQueueTests {
     @Test func `one is served at a time, in the order of coming`() {
         var queue = SnapshotQueue<Int>()
-        for joiner in [7, 8, 9] { queue.joined(joiner) }
-        #expect(queue.current == 7 && queue.waiting == [8, 9] && queue.ahead(of: 9) == 2)
-        #expect(queue.left(8) && queue.current == 7 && queue.ahead(of: 9) == 1)
-        #expect(queue.left(7) && queue.current == 9 && queue.waiting.isEmpty)
-        #expect(!queue.left(7) && queue.ahead(of: 7) == nil)
+        for joiner in [7, 8, 9] { queue.enqueue(joiner) }
+        #expect(queue.current == 7 && queue.waiting == [8, 9] && queue.countAhead(of: 9) == 2)
+        #expect(queue.remove(8) && queue.current == 7 && queue.countAhead(of: 9) == 1)
+        #expect(queue.remove(7) && queue.current == 9 && queue.waiting.isEmpty)
+        #expect(!queue.remove(7) && queue.countAhead(of: 7) == nil)
     }
 }

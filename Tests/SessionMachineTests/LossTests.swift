@@ -25,7 +25,7 @@ import Testing
             var session = writing()
             (session.fault, session.outcomes) = (.lostAfterRunning, outcomes)
             #expect(session.send("COMMIT") == [expected], "\(outcomes)")
-            #expect(session.send(insert) == [.written], "the session goes on")
+            #expect(session.send(insert) == [.alreadyWritten], "the session goes on")
         }
     }
 
@@ -44,7 +44,7 @@ import Testing
             session.loseMaster()
             for sql in [insert, insert, "SELECT 1", "COMMIT"] { #expect(session.send(sql).map(\.error?.code) == [.node(.connectionLost)]) }
             #expect(session.runs.count == 2)
-            #expect(session.send(ending) + session.send(insert) == [.written, .written])
+            #expect(session.send(ending) + session.send(insert) == [.alreadyWritten, .alreadyWritten])
         }
     }
 
@@ -53,7 +53,7 @@ import Testing
         session.fault = .lostBeforeRunning
         session.send(insert)
         #expect(session.send("BEGIN", pipelined: true).map(\.error?.code) == [.node(.connectionLost)])
-        #expect(session.send("BEGIN") == [.written])
+        #expect(session.send("BEGIN") == [.alreadyWritten])
     }
 
     @Test func `the statements after a BEGIN that was refused because of a loss do not run under autocommit`() {

@@ -11,6 +11,6 @@ import Testing
         ("SELECT 1", false), ("ROLLBACK", false), ("SAVEPOINT a", false), ("SET autocommit=0", false), ("UPDATE t SET a = f(a)", false),
     ]) func `a statement may commit what is open, or can't`(sql: String, may: Bool) throws {
         let what = try Array(sql.utf8).withUnsafeBytes { try classify($0, mode: .standard, prepared: PreparedStatements()).get() }
-        #expect(what.mayEndInCommit == may)
+        #expect(what.mayCommitTransaction == may)
     }
 }

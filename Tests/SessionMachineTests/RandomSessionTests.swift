@@ -40,7 +40,7 @@ import Testing
                 }
                 if Bool.random(using: &dice) { _ = send("COMMIT") }
                 // A client ends a transaction that failed, and waits for the reply, before it goes on.
-                (session.node.notReady, session.node.writeRefusal, session.node.holdsWrites, session.node.knowsMaster) = (nil, nil, false, true)
+                (session.node.notReadyError, session.node.writeRefusal, session.node.delaysNewWrites, session.node.knowsMaster) = (nil, nil, false, true)
                 for _ in 0..<2 { #expect(session.send("ROLLBACK").count == 1) }
                 history.append("ROLLBACK")
             }
@@ -54,11 +54,11 @@ import Testing
         case 0: session.changeRole()
         case 1: session.loseMaster()
         case 2: session.node.knowsMaster.toggle()
-        case 3: session.node.holdsWrites.toggle()
-        case 4: session.node.notReady = session.node.notReady == nil ? ReplyError(.databaseDown, "test") : nil
+        case 3: session.node.delaysNewWrites.toggle()
+        case 4: session.node.notReadyError = session.node.notReadyError == nil ? ReplyError(.databaseDown, "test") : nil
         case 5: session.node.writeRefusal = session.node.writeRefusal == nil ? ReplyError(.noQuorum, "test") : nil
-        case 6: session.machine.killed(request: session.request + 1)
-        case 7: session.machine.reads.consistency = ReadConsistency.allCases.randomElement(using: &dice) ?? .session
+        case 6: session.machine.markKilled(request: session.request + 1)
+        case 7: session.machine.readPolicy.consistency = ReadConsistency.allCases.randomElement(using: &dice) ?? .session
         case 8...11:
             session.fault = SimulatedSession.Fault.allCases.randomElement(using: &dice)
             session.outcomes = [[nil, .committed(nil)], [.notCommitted], []].randomElement(using: &dice) ?? []
@@ -71,8 +71,8 @@ import Testing
     private static func deliverStrayEvents(to machine: inout SessionMachine, during pending: SessionMachine.Action, _ context: SessionContext) {
         var actions: [SessionMachine.Action] = []
         switch pending {
-        case .execute: actions = machine.backoffEnded(context) + machine.waitEnded(isReached: true, context) + machine.commitLookedUp(.open, context)
-        case .backOff, .classify, .lookUpCommit, .reply: actions = machine.executed(.succeeded(), context) + machine.stalenessMeasured(0, context)
+        case .execute: actions = machine.backoffEnded(context) + machine.positionWaitEnded(isReached: true, context) + machine.commitLookedUp(.open, context)
+        case .backOff, .classify, .lookUpCommit, .reply: actions = machine.executionEnded(.succeeded(), context) + machine.stalenessMeasured(0, context)
         case .confirmPosition, .awaitPosition, .measureStaleness, .explainUnavailability, .checkSyntax, .adjust: break
         }
         #expect(actions.isEmpty)

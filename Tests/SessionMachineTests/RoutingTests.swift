@@ -7,7 +7,7 @@ import Testing
     private func location(of sql: String, after earlier: [String], on role: Role) -> Execution.Location? {
         var session = SimulatedSession(role)
         for statement in earlier { session.send(statement) }
-        #expect(session.send(sql) == [.written])
+        #expect(session.send(sql) == [.alreadyWritten])
         return session.runs.last?.location
     }
 
@@ -29,25 +29,25 @@ import Testing
     @Test func `a write waits for a master until its deadline, and a read does not wait`() {
         var session = SimulatedSession(.slave)
         session.node.knowsMaster = false
-        #expect(session.send("SELECT 1") == [.written] && session.nowMs == 0)
+        #expect(session.send("SELECT 1") == [.alreadyWritten] && session.nowMs == 0)
         #expect(session.send("INSERT INTO t VALUES (1)").map(\.error?.code) == [.node(.masterUnreachable)])
-        #expect(session.nowMs == session.node.clientWaitMs && session.runs.count == 1)
+        #expect(session.nowMs == session.node.masterWaitMs && session.runs.count == 1)
     }
 
     @Test func `a switchover holds new writes and lets an open transaction finish`() {
         var (open, idle) = (SimulatedSession(.master), SimulatedSession(.master))
         open.send("BEGIN")
-        (open.node.holdsWrites, idle.node.holdsWrites) = (true, true)
-        #expect(open.send("INSERT INTO t VALUES (1)") + open.send("COMMIT") == [.written, .written])
+        (open.node.delaysNewWrites, idle.node.delaysNewWrites) = (true, true)
+        #expect(open.send("INSERT INTO t VALUES (1)") + open.send("COMMIT") == [.alreadyWritten, .alreadyWritten])
         #expect(idle.send("INSERT INTO t VALUES (1)") == [.error(.switchoverInProgress)] && idle.runs.isEmpty)
-        #expect(idle.send("SELECT 1") == [.written])
+        #expect(idle.send("SELECT 1") == [.alreadyWritten])
     }
 
     @Test func `a setting survives a change of role, and a transaction does not`() {
         var session = SimulatedSession(.master)
         session.send("SET time_zone = '+01:00'")
         session.changeRole()
-        #expect(session.send("INSERT INTO t VALUES (1)") == [.written] && session.machine.state.master.session.settings.count == 1)
+        #expect(session.send("INSERT INTO t VALUES (1)") == [.alreadyWritten] && session.machine.state.forwarding.session.setStatements.count == 1)
         session.send("BEGIN")
         session.changeRole()
         #expect(session.send("INSERT INTO t VALUES (1)").map(\.error?.code) == [.node(.connectionLost)])
@@ -55,8 +55,8 @@ import Testing
 
     @Test func `a killed statement never runs`() {
         var session = SimulatedSession(.master)
-        session.machine.killed(request: 1)
+        session.machine.markKilled(request: 1)
         #expect(session.send("INSERT INTO t VALUES (1)") == [.error(.interrupted)] && session.runs.isEmpty)
-        #expect(session.send("INSERT INTO t VALUES (1)") == [.written])
+        #expect(session.send("INSERT INTO t VALUES (1)") == [.alreadyWritten])
     }
 }

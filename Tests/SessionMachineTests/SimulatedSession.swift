@@ -42,8 +42,8 @@ struct SimulatedSession {
     private var remote: Connection?
 
     init(_ role: Role, isDriver: Bool = false) {
-        (node.role, node.knowsMaster, node.wasReady, node.clientWaitMs, node.readWaitMs) = (role, true, true, 200, 100)
-        machine.state.began(LoginOptions(), isDriver: isDriver, node)
+        (node.role, node.knowsMaster, node.hasEverBeenReady, node.masterWaitMs, node.readYourWritesWaitMs) = (role, true, true, 200, 100)
+        machine.state.sessionBegan(LoginOptions(), isDriver: isDriver, node)
     }
 
     var context: SessionContext {
@@ -52,14 +52,14 @@ struct SimulatedSession {
         return SessionContext(node: node, connection: connection, applied: .start, lastRequest: request, nowMs: nowMs)
     }
 
-    mutating func changeRole() { (node.role, node.roleChanges) = (node.role == .master ? .slave : .master, node.roleChanges + 1) }
+    mutating func changeRole() { (node.role, node.roleChangeCount) = (node.role == .master ? .slave : .master, node.roleChangeCount + 1) }
 
     /// Breaks the connection to the master between two statements.
-    mutating func loseMaster() { if remote != nil { _ = forward(machine.state.master.connectionLost(reason: "test")) } }
+    mutating func loseMaster() { if remote != nil { _ = forward(machine.state.forwarding.connectionLost(reason: "test")) } }
 
     /// Sends a statement. It starts a new turn unless it is `pipelined` behind the previous one.
     @discardableResult mutating func send(_ sql: String, pipelined: Bool = false) -> [SessionMachine.Reply] {
-        if !pipelined { machine.state.turnBegan() }
+        if !pipelined { machine.state.clientTurnBegan() }
         let before = replies.count
         request += 1
         var pending = machine.statementReceived(Array(sql.utf8), .text, number: request, context)
@@ -80,15 +80,15 @@ struct SimulatedSession {
             nowMs += milliseconds
             return machine.backoffEnded(context)
         case .confirmPosition: return machine.positionConfirmed(.success(.start), before)
-        case .awaitPosition: return machine.waitEnded(isReached: true, before)
+        case .awaitPosition: return machine.positionWaitEnded(isReached: true, before)
         case .measureStaleness: return machine.stalenessMeasured(0, before)
         case .explainUnavailability: return machine.unavailabilityExplained(nil)
         case .checkSyntax: return machine.syntaxChecked(serverError: nil, .succeeded(), before)
         case .execute(let execution):
-            let client = ForwardingMachine.Client(machine.state, hasAccount: false)
+            let client = ForwardingMachine.ClientSettings(machine.state, hasAccount: false)
             let outcome =
-                execution.location == .local ? runLocally(execution.statement) : forward(machine.state.master.execute(execution, for: client))
-            return outcome.map { machine.executed($0, context) } ?? []
+                execution.location == .local ? runLocally(execution.statement) : forward(machine.state.forwarding.execute(execution, for: client))
+            return outcome.map { machine.executionEnded($0, context) } ?? []
         case .lookUpCommit(_, let afterMs):
             nowMs += afterMs
             return machine.commitLookedUp(outcomes.isEmpty ? nil : outcomes.removeFirst(), context)
@@ -103,9 +103,9 @@ struct SimulatedSession {
     private mutating func run(_ kind: Classification, on connection: Connection, at location: Execution.Location) -> Connection {
         var connection = connection
         runs.append(Run(request: request, location: location, transaction: connection.transaction))
-        if case .begin? = kind.transaction { connection.transaction = request }
+        if case .begin? = kind.transactionVerb { connection.transaction = request }
         if kind.endsTransaction { connection.transaction = nil }
-        if !kind.facts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { connection.hasVariables = true }
+        if !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { connection.hasVariables = true }
         return connection
     }
 
@@ -116,15 +116,15 @@ struct SimulatedSession {
             connection.hasVariables = true
         }
         if let fault = fault.take() {
-            if fault == .lostAfterRunning { _ = run(statement.kind, on: connection, at: .local) }
+            if fault == .lostAfterRunning { _ = run(statement.classification, on: connection, at: .local) }
             local = nil
             machine.state.local.connectionLost()
             return .failed(.node(.connectionLost))
         }
-        connection = run(statement.kind, on: connection, at: .local)
-        machine.state.local.ran(statement.kind, isDriver: machine.state.isDriver)
-        _ = machine.state.local.succeeded(statement.kind, changedSession: false)
-        machine.state.local.statusReported(inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, hasTransactionID: false)
+        connection = run(statement.classification, on: connection, at: .local)
+        machine.state.local.recordExecution(statement.classification, isDriver: machine.state.isDriverClient)
+        _ = machine.state.local.recordSuccess(statement.classification, changedSession: false)
+        machine.state.local.recordServerStatus(inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, hasTransactionID: false)
         local = machine.state.local.pins.isEmpty ? nil : connection
         return .succeeded()
     }
@@ -137,11 +137,11 @@ struct SimulatedSession {
             case .finish(let outcome): return outcome
             case .disconnect: remote = nil
             case .sendInterrupt: break
-            case .connect where fault == .unreachable || !node.knowsMaster: pending += machine.state.master.connectionLost(reason: "test")
+            case .connect where fault == .unreachable || !node.knowsMaster: pending += machine.state.forwarding.connectionLost(reason: "test")
             case .connect:
                 remote = Connection()
-                pending += machine.state.master.connected()
-            case .send(.greeting): pending += machine.state.master.greeted() ?? []
+                pending += machine.state.forwarding.connected()
+            case .send(.greeting): pending += machine.state.forwarding.greetingAccepted() ?? []
             case .send(let step): pending += answer(step)
             }
         }
@@ -153,13 +153,13 @@ struct SimulatedSession {
         if case .statement(let statement) = step {
             failure = fault.take()
             let runs = failure == nil || failure == .lostAfterRunning || failure == .lostAfterReplying
-            if runs { remote = run(statement.kind, on: remote ?? Connection(), at: .master) }
+            if runs { remote = run(statement.classification, on: remote ?? Connection(), at: .master) }
         } else if fault == .lostBeforeSending {
             failure = fault.take()
         }
-        if failure == nil || failure == .lostAfterReplying { _ = machine.state.master.received(.result(ResultEnd())) }
-        guard failure == nil else { return machine.state.master.connectionLost(reason: "test") }
-        return machine.state.master.settled(pins: remote?.pins ?? [], mode: .standard) ?? []
+        if failure == nil || failure == .lostAfterReplying { _ = machine.state.forwarding.replyPartReceived(.result(ResultEnd())) }
+        guard failure == nil else { return machine.state.forwarding.connectionLost(reason: "test") }
+        return machine.state.forwarding.sessionStateReported(pins: remote?.pins ?? [], mode: .standard) ?? []
     }
 }
 

@@ -68,9 +68,9 @@ import Testing
         #expect(try isRefused(sql, .transaction, .savepoint))
         #expect(try isRefused(sql, .transaction, .xa))
         var marks: TransactionFeatures = []
-        for sql in ["SAVEPOINT s", "ROLLBACK TO s", "INSERT INTO t VALUES (1)"] { marks.ran(try what(sql)) }
+        for sql in ["SAVEPOINT s", "ROLLBACK TO s", "INSERT INTO t VALUES (1)"] { marks.recordExecution(try what(sql)) }
         #expect(marks == .savepoint)
-        marks.ran(try what("COMMIT AND CHAIN"))
+        marks.recordExecution(try what("COMMIT AND CHAIN"))
         #expect(marks == [])
     }
 }

@@ -6,7 +6,7 @@ import Testing
     private func run(
         _ kinds: inout FastReadTracker, _ times: Int, shape: UInt64 = 7, microseconds: UInt64 = 100, neighbours: Int = 1, bytes: UInt64 = 100
     ) {
-        for _ in 0..<times { kinds.ran(shape, nanoseconds: microseconds * 1000, neighbours: neighbours, replyBytes: bytes) }
+        for _ in 0..<times { kinds.recordRun(shape, nanoseconds: microseconds * 1000, neighbours: neighbours, replyBytes: bytes) }
     }
 
     @Test func `a kind is fast after eight fast runs`() {
@@ -50,7 +50,7 @@ import Testing
     @Test func `a kind that disappointed must prove itself for longer`() {
         var kinds = FastReadTracker()
         run(&kinds, 8)
-        kinds.unfit(7)
+        kinds.disqualify(7)
         run(&kinds, 199)
         #expect(!kinds.isFast(7))
         run(&kinds, 1)

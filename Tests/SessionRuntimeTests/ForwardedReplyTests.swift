@@ -15,9 +15,9 @@ import TextProtocol
         for position in [nil, .start, GTID("0-258-7").map { Position($0) }] {
             for more in [false, true] {
                 var end = ResultEnd()
-                (end.affected, end.insertID, end.warnings, end.status) = (70_000, .max, 3, [.autocommit, .inTransaction])
-                (end.info, end.position, end.more) = (Array("Rows matched: 1".utf8), position, more)
-                guard case .ended(let found)? = read(.ended, end.forwarded) else { return #expect(Bool(false), "no end") }
+                (end.affectedRows, end.insertID, end.warningCount, end.status) = (70_000, .max, 3, [.autocommit, .inTransaction])
+                (end.infoMessage, end.position, end.hasMoreResults) = (Array("Rows matched: 1".utf8), position, more)
+                guard case .ended(let found)? = read(.ended, end.forwardingBytes) else { return #expect(Bool(false), "no end") }
                 #expect(found == end)
             }
         }
@@ -29,14 +29,14 @@ import TextProtocol
             ReplyError(number: 1062, state: "23000", message: Array("Duplicate entry '\u{0}'".utf8)), ReplyError(.noQuorum, long),
             ReplyError(number: 0, state: "HY000", message: []),
         ] {
-            guard case .failed(let found)? = read(.failed, error.forwarded) else { return #expect(Bool(false), "no error") }
+            guard case .failed(let found)? = read(.failed, error.forwardingBytes) else { return #expect(Bool(false), "no error") }
             #expect(found == error)
         }
     }
 
     @Test func `fields keep their kinds`() {
-        let fields: [ReplyField] = [.word("pong"), .text("gtid", ""), .number("affected", 1 << 40)]
-        guard case .done(let found)? = read(.done, fields.flatMap(\.forwarded)) else { return #expect(Bool(false), "no fields") }
+        let fields: [ReplyField] = [.bareKey("pong"), .text("gtid", ""), .number("affected", 1 << 40)]
+        guard case .done(let found)? = read(.done, fields.flatMap(\.forwardingBytes)) else { return #expect(Bool(false), "no fields") }
         #expect(found == fields)
     }
 
@@ -49,8 +49,8 @@ import TextProtocol
     @Test func `whatever is cut short or of no kind is none`() {
         #expect([UInt8]().withUnsafeBytes { ForwardedReply($0) } == nil)
         #expect([UInt8]([99, 1]).withUnsafeBytes { ForwardedReply($0) } == nil)
-        let whole = ReplyError(.noQuorum, "x").forwarded
+        let whole = ReplyError(.noQuorum, "x").forwardingBytes
         for count in 0..<whole.count { #expect(read(.failed, Array(whole.prefix(count))) == nil) }
-        #expect(read(.settled, [1]) == nil && read(.column, [3, 0x64]) == nil)
+        #expect(read(.sessionState, [1]) == nil && read(.column, [3, 0x64]) == nil)
     }
 }

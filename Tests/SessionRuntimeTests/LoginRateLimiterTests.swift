@@ -7,15 +7,15 @@ import Testing
     /// What is expected of a value can't change it.
     private final class Desk {
         private var limit = LoginRateLimiter()
-        var isWaiting: Bool { limit.isWaiting }
+        var isWaiting: Bool { limit.hasWaitingLogins }
 
         func came(_ login: UInt64, from host: PeerHost, hasFailed: Bool = false, nowMs: Int) -> [UInt64] {
-            limit.came(login, from: host, hasFailed: hasFailed, nowMs: nowMs)
+            limit.enqueue(login, from: host, hasFailed: hasFailed, nowMs: nowMs)
         }
-        func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int { limit.ended(from: host, isWrong: isWrong, nowMs: nowMs) }
-        func ticked(nowMs: Int) -> [UInt64] { limit.ticked(nowMs: nowMs) }
-        func left(_ login: UInt64, from host: PeerHost) { limit.left(login, from: host) }
-        func suspects(nowMs: Int) -> [Int] { limit.suspects(nowMs: nowMs).map(\.wrong) }
+        func ended(from host: PeerHost, isWrong: Bool, nowMs: Int) -> Int { limit.recordResult(from: host, isWrong: isWrong, nowMs: nowMs) }
+        func ticked(nowMs: Int) -> [UInt64] { limit.admitWaitingLogins(nowMs: nowMs) }
+        func left(_ login: UInt64, from host: PeerHost) { limit.cancelWaitingLogin(login, from: host) }
+        func suspects(nowMs: Int) -> [Int] { limit.guessingAddresses(nowMs: nowMs).map(\.wrong) }
     }
 
     private let one = PeerHost(bytes: [10, 0, 0, 1])

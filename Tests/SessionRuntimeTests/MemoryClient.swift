@@ -52,36 +52,36 @@ import TextProtocol
 
     func read() {
         rowsMax = 0
-        session?.drained()
+        session?.sendBufferDrained()
     }
 
     func leave() {
         isClosed = true
         let session = session
         self.session = nil
-        session?.ended()
+        session?.connectionEnded()
     }
 
     // MARK: Requests
 
     func nextRequest(bytesMax: Int) -> ClientRequest? { requests.isEmpty ? nil : requests.removeFirst() }
-    func lastRequest() -> ClientRequest? { nil }
+    func requestAtEndOfInput() -> ClientRequest? { nil }
     var unreadBytes: Int { 0 }
-    func dropUnfinished() -> Bool { false }
+    func dropIncompleteRequest() -> Bool { false }
     func perform(_ command: Command) { session?.answer(ReplyError(.badRequest, "not here")) }
     func pauseReading() {}
     func resumeReading() {}
     var host: PeerHost { PeerHost(bytes: [127, 0, 0, 1]) }
     var remoteAddress: String? { nil }
     var transport: (any Transport)? { nil }
-    var stuckSinceMs: Int? { nil }
+    var repliesUnreadSinceMs: Int? { nil }
     func closeWhenSent() { leave() }
     func close() { leave() }
 
     // MARK: Replies
 
     var isFull: Bool { rowsMax > 0 && reply.rows.count >= rowsMax }
-    var isOver: Bool { isClosed }
+    var isClientGone: Bool { isClosed }
     var writtenBytes: UInt64 { 0 }
 
     private func finishReply() {
@@ -101,7 +101,7 @@ import TextProtocol
 
     func ended(_ end: ResultEnd) {
         reply.end = end
-        if !end.more { finishReply() }
+        if !end.hasMoreResults { finishReply() }
     }
 
     func failed(_ error: ReplyError) {
@@ -109,7 +109,7 @@ import TextProtocol
         finishReply()
     }
 
-    func done(_ fields: [ReplyField]) {
+    func commandSucceeded(_ fields: [ReplyField]) {
         reply.fields = fields
         finishReply()
     }

@@ -9,26 +9,26 @@ import Testing
 
     @Test func `the oldest are forgotten`() throws {
         var outcomes = OutcomeCache(entriesMax: 3)
-        for number in 1...5 { outcomes.remember(try id(number), gtid(number)) }
+        for number in 1...5 { outcomes.add(try id(number), gtid(number)) }
         #expect(try (1...5).map { outcomes[try id($0)]?.sequence } == [nil, nil, 3, 4, 5])
-        #expect(try outcomes.unstored(atMost: 9).entries.map(\.id) == [id(3), id(4), id(5)])
+        #expect(try outcomes.unstoredEntries(atMost: 9).entries.map(\.id) == [id(3), id(4), id(5)])
     }
 
     @Test func `each is stored once, in order and in bounded steps`() throws {
         var outcomes = OutcomeCache(entriesMax: 10)
-        for number in 1...3 { outcomes.remember(try id(number), gtid(number)) }
-        let first = outcomes.unstored(atMost: 2)
+        for number in 1...3 { outcomes.add(try id(number), gtid(number)) }
+        let first = outcomes.unstoredEntries(atMost: 2)
         #expect(try first.entries.map(\.id) == [id(1), id(2)])
-        #expect(outcomes.unstored(atMost: 2).entries == first.entries, "not stored, it is told again")
-        outcomes.store(upTo: first.end)
-        #expect(try outcomes.unstored(atMost: 2).entries.map(\.id) == [id(3)])
+        #expect(outcomes.unstoredEntries(atMost: 2).entries == first.entries, "not stored, it is told again")
+        outcomes.markStored(upTo: first.end)
+        #expect(try outcomes.unstoredEntries(atMost: 2).entries.map(\.id) == [id(3)])
     }
 
     @Test func `told again under one id, the last word counts`() throws {
         var outcomes = OutcomeCache(entriesMax: 10)
-        outcomes.remember(try id(1), gtid(1))
-        outcomes.remember(try id(1), gtid(2))
+        outcomes.add(try id(1), gtid(1))
+        outcomes.add(try id(1), gtid(2))
         #expect(outcomes[try id(1)]?.sequence == 2)
-        #expect(outcomes.unstored(atMost: 9).entries.map(\.gtid.sequence) == [2])
+        #expect(outcomes.unstoredEntries(atMost: 9).entries.map(\.gtid.sequence) == [2])
     }
 }

@@ -55,8 +55,8 @@ import TextProtocol
         try await withBoth { master, _, forwarded in
             for client in [master.connect(), forwarded] {
                 let insert = try await ask(client, "INSERT INTO test.kept (name, price) VALUES ('é', 1.50), (NULL, 2)")
-                #expect(insert.error == nil && insert.end.affected == 2 && insert.end.insertID > 0)
-                #expect(String(decoding: insert.end.info, as: UTF8.self) == "Records: 2  Duplicates: 0  Warnings: 0")
+                #expect(insert.error == nil && insert.end.affectedRows == 2 && insert.end.insertID > 0)
+                #expect(String(decoding: insert.end.infoMessage, as: UTF8.self) == "Records: 2  Duplicates: 0  Warnings: 0")
                 let begin = try await ask(client, "BEGIN")
                 #expect(begin.end.status?.contains(.inTransaction) == true)
                 let read = try await ask(client, "SELECT name, price FROM test.kept ORDER BY id DESC LIMIT 2")
@@ -90,7 +90,7 @@ import TextProtocol
             try await onLoop { _ in for request in requests { client.send(request) } }
             try await until("all replies") { client.replies.count == 200 }
             for (number, reply) in client.replies.enumerated() {
-                #expect(number % 7 == 3 ? reply.fields.first == .word("pong") : reply.rows == [["\(number)"]], "\(number)")
+                #expect(number % 7 == 3 ? reply.fields.first == .bareKey("pong") : reply.rows == [["\(number)"]], "\(number)")
             }
         }
     }
@@ -106,10 +106,10 @@ import TextProtocol
                 #expect(try await ask(client, text).code == code, "\(text)")
             }
             #expect(master.service.sessions.count == 1, "nothing was forwarded yet")
-            #expect(try await ask(client, "INSERT INTO test.routed VALUES (1)").end.affected == 1)
+            #expect(try await ask(client, "INSERT INTO test.routed VALUES (1)").end.affectedRows == 1)
             #expect(master.service.sessions.count == 2)
             // What it wrote there it waits for here.
-            slave.common.applied.advanced(to: try await server.position())
+            slave.common.appliedPosition.recordPolledPosition(to: try await server.position())
             #expect(try await ask(client, "SELECT COUNT(*) FROM test.routed").rows == [["1"]])
         }
     }
@@ -122,27 +122,27 @@ import TextProtocol
             // It becomes master itself.
             let target = server.target()
             try await onLoop { _ in
-                node.change { ($0.role, $0.roleChanges) = (.master, 1) }
+                node.change { ($0.statementRole, $0.roleChangeCount) = (.master, 1) }
                 node.service.use(
                     ClientDatabase(
                         target: target, defaults: node.service.environment.defaults, administrator: TestServer.account, granting: TestServer.account))
                 node.service.masterChanged()
             }
-            #expect(try await until("the write") { client.replies.count == 2 ? client.replies[1].end.affected : nil } == 1)
-            #expect(try await server.sql("SELECT GROUP_CONCAT(a) FROM test.waited").first == "1")
+            #expect(try await until("the write") { client.replies.count == 2 ? client.replies[1].end.affectedRows : nil } == 1)
+            #expect(try await server.sql("SELECT GROUP_CONCAT(a) FROM test.waited").firstField == "1")
         }
     }
 
     @Test func `writes wait while the master is changed, and are refused where they would only wait for others`() async throws {
         try await server.sql("CREATE OR REPLACE TABLE test.held (a INT)")
         try await with(.master) { node, client async throws in
-            node.change { $0.holdsWrites = true }
+            node.change { $0.delaysWrites = true }
             #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").code == "NOT-READY")
             #expect(try await ask(client, "SELECT COUNT(*) FROM test.held").rows == [["0"]], "reads go on")
-            node.change { ($0.holdsWrites, $0.writeRefusal) = (false, ReplyError(.noQuorum, "too few")) }
+            node.change { ($0.delaysWrites, $0.writeRefusal) = (false, ReplyError(.noQuorum, "too few")) }
             #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").code == "NO-QUORUM")
             node.change { $0.writeRefusal = nil }
-            #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").end.affected == 1)
+            #expect(try await ask(client, "INSERT INTO test.held VALUES (1)").end.affectedRows == 1)
         }
     }
 
@@ -155,13 +155,13 @@ import TextProtocol
             try await onLoop { _ in
                 client.send(statement("INSERT INTO test.unsure SELECT SLEEP(30)"), statement("INSERT INTO test.unsure VALUES (2)"))
             }
-            try await until("the statement") { master.service.sessions.values.contains { $0.row.connection != nil && $0.row.state == .running } }
+            try await until("the statement") { master.service.sessions.values.contains { $0.sessionRow.databaseConnectionID != nil && $0.sessionRow.state == .running } }
             try await onLoop { _ in for session in Array(master.service.sessions.values) { session.client?.close() } }
             try await until("both replies") { client.replies.count == 3 }
             #expect(client.replies.dropFirst().map(\.code) == ["CONNECTION-LOST", "CONNECTION-LOST"])
             #expect(try await ask(client, "INSERT INTO test.unsure VALUES (3)").code == "CONNECTION-LOST")
             #expect(try await ask(client, "ROLLBACK").error == nil)
-            #expect(try await server.sql("SELECT COUNT(*) FROM test.unsure").first == "0")
+            #expect(try await server.sql("SELECT COUNT(*) FROM test.unsure").firstField == "0")
         }
     }
 
@@ -177,8 +177,8 @@ import TextProtocol
             #expect(try await ask(client, "SELECT 4").code == "NO-QUORUM")
             node.confirmed = GTID("0-1-1000000").map { Position($0) }
             try await onLoop { _ in client.send(statement("SELECT 5")) }
-            try await until("it waits") { node.common.applied.hasWaiters }
-            node.common.applied.advanced(to: try #require(node.confirmed))
+            try await until("it waits") { node.common.appliedPosition.hasWaiters }
+            node.common.appliedPosition.recordPolledPosition(to: try #require(node.confirmed))
             #expect(try await until("the read") { client.replies.count == 6 ? client.replies[5].rows : nil } == [["5"]])
         }
     }
@@ -186,13 +186,13 @@ import TextProtocol
     @Test func `a client that goes leaves nothing running, and no place taken`() async throws {
         try await with(.master) { node, client in
             try await onLoop { _ in client.send(statement("SELECT SLEEP(30)")) }
-            try await until("the statement") { node.common.pool.inUse == 1 }
+            try await until("the statement") { node.common.poolBudget.inUseCount == 1 }
             try await onLoop { _ in client.leave() }
-            #expect(node.common.slots.count == 0)
-            try await until("its end") { node.common.pool.inUse == 0 }
+            #expect(node.common.slots.clientCount == 0)
+            try await until("its end") { node.common.poolBudget.inUseCount == 0 }
             let running = "SELECT COUNT(*) FROM information_schema.processlist WHERE info LIKE 'SELECT SLEEP(30)%'"
             let server = server
-            for _ in 0..<100 { if try await server.sql(running).first == "0" { return } }
+            for _ in 0..<100 { if try await server.sql(running).firstField == "0" { return } }
             Issue.record("it still runs")
         }
     }

@@ -10,17 +10,17 @@ import Testing
 @LoopActor struct SessionViewsTests {
     @Test func `the server's own views keep no reads apart, one that calls a function does`() async throws {
         let server = try #require(TestServer.shared)
-        #expect(try await server.sql("SELECT COUNT(*) > 40 FROM information_schema.views WHERE table_schema = 'sys'").first == "1")
+        #expect(try await server.sql("SELECT COUNT(*) > 40 FROM information_schema.views WHERE table_schema = 'sys'").firstField == "1")
         let (marks, target) = (SessionViewFlag(), server.target())
         let control = try await onLoop { loop in
             let control = ControlConnection(loop)
-            control.use(target)
+            control.setTarget(target)
             return control
         }
         let views = SessionViewDetector(control, marks)
         func settle(_ exist: Bool) async throws {
-            try await onLoop { _ in marks.ask() }
-            try await until("it is known") { marks.asked == 0 }
+            try await onLoop { _ in marks.requestCheck() }
+            try await until("it is known") { marks.pendingCheckCount == 0 }
             #expect(marks.mayExist == exist)
         }
         try await settle(false)
@@ -30,6 +30,6 @@ import Testing
         try await settle(false)
         try await server.sql("CREATE FUNCTION test.f() RETURNS INT RETURN LAST_INSERT_ID(); CREATE VIEW test.called AS SELECT test.f() AS id")
         try await settle(true)
-        withExtendedLifetime(views) { control.use(nil) }
+        withExtendedLifetime(views) { control.setTarget(nil) }
     }
 }

@@ -35,7 +35,7 @@ import TextProtocol
         let found: Result<SmallResult, DatabaseError> = try await answer { loop, done in
             MariaDBConnection.open(loop, server.target()) { opened in
                 guard case .success(let connection) = opened else { return done(.failure(.closed)) }
-                connection.query(SessionDefaults.query) {
+                connection.query(SessionDefaults.defaultsQuery) {
                     connection.close()
                     done($0)
                 }
@@ -43,21 +43,21 @@ import TextProtocol
         }
         let defaults = SessionDefaults(try found.get())
         var settings = NodeSettings(role: .master)
-        settings.failover.clientWaitMs = 500
+        settings.failover.clientWaitForMasterMs = 500
         change(&settings)
         let kept = settings
         let node = try await onLoop { TestNode($0, role, kept) }
-        var target = server.target(setup: [defaults.setup(statementMs: 0, waitTimeoutS: 1000)])
-        if role == .slave { target.setup.append("SET SESSION TRANSACTION READ ONLY") }
+        var target = server.target(setup: [defaults.connectionSetupSQL(statementMs: 0, waitTimeoutS: 1000)])
+        if role == .slave { target.setupStatements.append("SET SESSION TRANSACTION READ ONLY") }
         node.service.use(ClientDatabase(target: target, defaults: defaults, administrator: TestServer.account, granting: TestServer.account))
-        node.service.environment.lookups.use(server.target())
+        node.service.environment.administratorConnection.setTarget(server.target())
         return node
     }
 
     private init(_ loop: EventLoop, _ role: Role, _ settings: NodeSettings) {
         self.loop = loop
-        facts = NodeFacts(settings, id: .unnamed, uuid: "0123456789", address: "127.0.0.1:1")
-        (facts.role, facts.reportedRole, facts.wasReady, facts.isDatabaseUp) = (role, role == .master ? .master : .slave, true, true)
+        facts = NodeFacts(settings, id: .unassigned, uuid: "0123456789", address: "127.0.0.1:1")
+        (facts.statementRole, facts.reportedRole, facts.hasServedClients, facts.isDatabaseUp) = (role, role == .master ? .master : .slave, true, true)
         common = SharedClientState(AppliedPosition(), connectionsMax: settings.pool.connectionsMax, outputBytes: 1 << 20)
     }
 
@@ -92,14 +92,14 @@ import TextProtocol
     func end() {
         stopListening()
         for session in Array(service.sessions.values) { session.client?.close() }
-        service.environment.end()
+        service.environment.shutDown()
     }
 
     // MARK: What sessions ask
 
     func publishFacts() {}
     func reloadDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) { done(true) }
-    var notReady: ReplyError? { facts.notReady }
+    var notReady: ReplyError? { facts.notReadyError }
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         confirmations += 1
         done(confirmed.map { .success($0) } ?? .failure(ReplyError(.noQuorum, "nobody answers")))
@@ -111,15 +111,15 @@ import TextProtocol
     func logIn(_ session: UInt64, as account: DatabaseAccount, from host: PeerHost, hasFailed: Bool, done: @escaping LoginService.Done) {
         done(.success(nil))
     }
-    func admit(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void) { mayBegin() }
+    func awaitLoginTurn(_ session: UInt64, from host: PeerHost, hasFailed: Bool, mayBegin: @escaping @LoopActor () -> Void) { mayBegin() }
     func cachedLoginUsed(from host: PeerHost) {}
     func loginEnded(from host: PeerHost, isWrong: Bool, done: @escaping @LoopActor () -> Void) { done() }
-    func leave(_ session: UInt64) {}
+    func cancelLogin(_ session: UInt64) {}
     func query(_ sql: String, as account: DatabaseAccount?, done: @escaping LoginService.Done) { done(.success(nil)) }
 
     func perform(_ command: AdminCommand, client: UInt64, done: @escaping AdminHandler.Done) { done(.success(.status([]))) }
     func cancel(client: UInt64) {}
 
-    func linkArrived(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
-    func peerArrived(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
+    func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
+    func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) { close(connection.descriptor) }
 }

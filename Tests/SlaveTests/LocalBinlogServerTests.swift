@@ -26,8 +26,8 @@ struct LocalBinlogServerTests {
             let journal = journal
             return try await onLoop { loop in
                 let relay = try LocalBinlogServer(loop, NodeLog(level: .critical, json: false), journal)
-                relay.limit = .max
-                journal.grew = { relay.journalGrew() }
+                relay.sequenceLimit = .max
+                journal.onGrew = { relay.journalGrew() }
                 return relay
             }
         }
@@ -83,7 +83,7 @@ struct LocalBinlogServerTests {
 
     @Test func `an epoch's marker passes like any transaction, and its writer goes on from there`() async throws {
         try await withChain { chain in
-            for sql in EpochMarker.tableDefinition { try await chain.master.sql(sql) }
+            for sql in EpochMarker.createTableStatements { try await chain.master.sql(sql) }
             try await write(chain, 3)
             let relay = try await chain.relay()
             try await chain.replicate(from: relay)
@@ -91,20 +91,20 @@ struct LocalBinlogServerTests {
             let last = try #require(try await chain.master.position().gtid)
             let node = try #require(NodeID(rawValue: 3))
             let second = try #require(WriterID(epoch: Epoch(rawValue: 2), node: node))
-            let gtid = GTID(domain: 0, server: second.server, sequence: last.sequence + 1)
+            let gtid = GTID(domain: 0, server: second.serverID, sequence: last.sequence + 1)
             #expect("\(gtid)" == "0-259-\(last.sequence + 1)")
-            let marker = try #require(EpochMarker.group(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32))
+            let marker = try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32))
             let journal = chain.journal
             try await onLoop { _ in journal.add(.append(marker, through: gtid, wholeBytes: marker.count)) }
             let reached = try await chain.replica.sql("SELECT MASTER_GTID_WAIT('\(gtid)', 30) AS reached")["reached"]
             let error = try await chain.replica.sql("SHOW SLAVE STATUS")["Last_SQL_Error"] ?? ""
             #expect(reached == "0", "\(error)")
-            #expect(try await chain.replica.sql("SELECT CONCAT(epoch, ' ', node) FROM ddbnode.epochs").first == "2 3")
-            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").first == "\(gtid)")
+            #expect(try await chain.replica.sql("SELECT CONCAT(epoch, ' ', node) FROM ddbnode.epochs").firstField == "2 3")
+            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").firstField == "\(gtid)")
             // It becomes master: what it writes follows on the marker.
             try await chain.replica.sql(
-                "STOP SLAVE; RESET SLAVE ALL; SET GLOBAL server_id=\(second.server); SET GLOBAL read_only=0; INSERT INTO test.u VALUES (99)")
-            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").first == "0-259-\(last.sequence + 2)")
+                "STOP SLAVE; RESET SLAVE ALL; SET GLOBAL server_id=\(second.serverID); SET GLOBAL read_only=0; INSERT INTO test.u VALUES (99)")
+            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_binlog_pos").firstField == "0-259-\(last.sequence + 2)")
             try await onLoop { _ in relay.close() }
         }
     }
@@ -137,7 +137,7 @@ struct LocalBinlogServerTests {
             #expect(await chain.journal.index.segments.count > 3)
             #expect(try await chain.replica.position() == (try await chain.master.position()))
             // Nothing was applied twice or by other means.
-            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_slave_pos").first == "\(try await chain.master.position())")
+            #expect(try await chain.replica.sql("SELECT @@GLOBAL.gtid_slave_pos").firstField == "\(try await chain.master.position())")
             try await onLoop { _ in relay.close() }
         }
     }
@@ -153,16 +153,16 @@ struct LocalBinlogServerTests {
             #expect(last == (try await chain.replica.position()).sequence)
             try await write(chain, 3)
             let goal = try await chain.master.position()
-            try await until("the journal has all of it") { journal.written == goal }
-            #expect(await hold.move(to: last + 2, milliseconds: 60_000))
+            try await until("the journal has all of it") { journal.writtenPosition == goal }
+            #expect(await hold.advancePause(to: last + 2, milliseconds: 60_000))
             #expect(try await chain.replica.sql("SELECT MASTER_GTID_WAIT('0-1-\(last + 2)', 30) AS reached")["reached"] == "0")
             #expect(try await chain.replica.sql("SELECT MASTER_GTID_WAIT('0-1-\(last + 3)', 0.3) AS reached")["reached"] == "-1")
-            #expect(await hold.move(to: last + 1, milliseconds: 60_000) == false)
+            #expect(await hold.advancePause(to: last + 1, milliseconds: 60_000) == false)
             // So short a time that it is over at once.
-            #expect(await hold.move(to: last + 2, milliseconds: 1))
+            #expect(await hold.advancePause(to: last + 2, milliseconds: 1))
             try await chain.catchUp()
-            #expect(await !hold.isHolding)
-            #expect(await hold.move(to: goal.sequence, milliseconds: 60_000) == false)
+            #expect(await !hold.isPaused)
+            #expect(await hold.advancePause(to: goal.sequence, milliseconds: 60_000) == false)
             try await chain.expectEqual()
             try await onLoop { _ in relay.close() }
         }
@@ -243,7 +243,7 @@ struct LocalBinlogServerTests {
             #expect(try await heartbeats(chain) >= received + 8)
             #expect(status["Slave_IO_Running"] == "Yes" && status["Slave_SQL_Running"] == "Yes")
             #expect(status["Last_IO_Error"] == "" && status["Last_SQL_Error"] == "")
-            #expect(await relay.lastConnection == 1)
+            #expect(await relay.lastConnectionID == 1)
             try await write(chain, 2)
             try await chain.catchUp()
             try await chain.expectEqual()
@@ -277,12 +277,12 @@ struct LocalBinlogServerTests {
         try await withChain(segmentBytes: 20_000) { chain in
             try await write(chain, 10)
             let position = try await chain.master.position()
-            try await until("the journal") { chain.journal.received == position }
+            try await until("the journal") { chain.journal.durablePosition == position }
             try await onLoop { _ in chain.journal.purge(upTo: position) }
             try await until("the purge") { chain.journal.index.segments.count == 1 }
             let relay = try await chain.relay()
             let told = Told()
-            try await onLoop { _ in relay.notReaching = { told.positions.append($0) } }
+            try await onLoop { _ in relay.onPositionMissing = { told.positions.append($0) } }
             try await chain.replicate(from: relay)
             try await until("the word") { !told.positions.isEmpty }
             #expect(await told.positions.first == .start)

@@ -10,9 +10,9 @@ import TextProtocol
 /// A slave's way to a snapshot, where the other nodes can't be reached: nobody listens at their addresses.
 @Suite(.serialized) @LoopActor struct SlaveSnapshotTests {
     private final class Slave: SnapshotJoiner {
-        var isLogKnown = true
-        var written = Position.start
-        var promise = JournalMark.Promise.upTo(.start)
+        var isLogEndKnown = true
+        var writtenPosition = Position.start
+        var acknowledgedPosition = JournalMark.AcknowledgedLimit.upTo(.start)
         var knownNodes: [NodeStatus] = []
         var masterAddress: NodeAddress? { nil }
         private(set) var calls: [String] = []
@@ -44,17 +44,17 @@ import TextProtocol
         try await onLoop { _ in snapshot.stop() }
     }
 
-    private func facts(written: Position = .start, gone: String? = nil) -> SnapshotPolicy.Facts {
-        SnapshotPolicy.Facts(written: written, applied: written, master: at(90), gone: gone)
+    private func facts(written: Position = .start, gone: String? = nil) -> SnapshotPolicy.Inputs {
+        SnapshotPolicy.Inputs(written: written, applied: written, master: at(90), gone: gone)
     }
 
     @Test func `with nobody to give one it tries again, and its link rests meanwhile`() async throws {
         try await withSnapshot { snapshot, slave in
-            try await onLoop { _ in snapshot.consider(facts(gone: "purged")) }
-            #expect(snapshot.isUnderWay && !snapshot.hasConsistentLog && slave.calls == ["suspend"])
+            try await onLoop { _ in snapshot.beginIfNeeded(facts(gone: "purged")) }
+            #expect(snapshot.isInProgress && !snapshot.hasConsistentLog && slave.calls == ["suspend"])
             // The other slave was asked first, then the master.
-            try await until("the pause") { snapshot.explanation?.contains("trying again soon: the master, node 2") == true }
-            #expect(snapshot.notReady?.text.contains("takes a snapshot") == true && slave.calls == ["suspend"])
+            try await until("the pause") { snapshot.progressDescription?.contains("trying again soon: the master, node 2") == true }
+            #expect(snapshot.notReady?.messageText.contains("takes a snapshot") == true && slave.calls == ["suspend"])
         }
     }
 
@@ -62,20 +62,20 @@ import TextProtocol
         try await withSnapshot { snapshot, slave in
             let rebuild = SlaveSnapshot.Rebuild(floor: at(80), after: at(79))
             #expect(try await onLoop { _ in snapshot.begin(rebuild, why: "it can't apply") })
-            #expect(snapshot.isUnderWay && snapshot.hasConsistentLog && slave.calls == [])
+            #expect(snapshot.isInProgress && snapshot.hasConsistentLog && slave.calls == [])
             #expect(try await onLoop { _ in !snapshot.begin(rebuild, why: "again") }, "one at a time")
             try await onLoop { _ in snapshot.cancelAutomaticRebuild() }
-            #expect(!snapshot.isUnderWay && slave.calls == ["resume"])
+            #expect(!snapshot.isInProgress && slave.calls == ["resume"])
         }
     }
 
     @Test func `what only this node has is for an operator to give up`() async throws {
         try await withSnapshot { snapshot, slave in
-            try await onLoop { _ in snapshot.consider(facts(written: at(95), gone: "purged")) }
-            #expect(!snapshot.isUnderWay && slave.calls == [])
-            #expect(snapshot.trouble?.contains("a snapshot would lose what only this node has") == true)
-            try await onLoop { _ in snapshot.consider(facts(written: at(90))) }
-            #expect(snapshot.trouble == nil)
+            try await onLoop { _ in snapshot.beginIfNeeded(facts(written: at(95), gone: "purged")) }
+            #expect(!snapshot.isInProgress && slave.calls == [])
+            #expect(snapshot.failureReason?.contains("a snapshot would lose what only this node has") == true)
+            try await onLoop { _ in snapshot.beginIfNeeded(facts(written: at(90))) }
+            #expect(snapshot.failureReason == nil)
         }
     }
 }

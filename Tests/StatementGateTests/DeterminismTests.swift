@@ -16,7 +16,7 @@ struct RepetitionTests {
 
     private func expect(_ lines: String, _ why: NondeterminismReason?) {
         for sql in lines.split(separator: "\n").map(String.init) {
-            let found = sorted(sql).classification?.determinism.obstacles ?? []
+            let found = sorted(sql).classification?.determinism.nondeterminismReasons ?? []
             #expect(found == (why.map { [$0] } ?? []), "\(sql)")
             guard why != nil else { continue }
             for role in Role.allCases { #expect(refusal(sql, role) != nil, "\(sql)") }
@@ -24,9 +24,9 @@ struct RepetitionTests {
     }
 
     private func looks(_ sql: String) -> [String] {
-        (sorted(sql).classification?.determinism.looks ?? []).map {
+        (sorted(sql).classification?.determinism.tablePreconditions ?? []).map {
             let database = $0.database.map { String(decoding: $0, as: UTF8.self) + "." } ?? ""
-            return "\(database)\(String(decoding: $0.table, as: UTF8.self)): \($0.question)"
+            return "\(database)\(String(decoding: $0.table, as: UTF8.self)): \($0.requirement)"
         }
     }
 
@@ -43,9 +43,9 @@ struct RepetitionTests {
             ALTER TABLE t DATA DIRECTORY='/x'
             EXECUTE IMMEDIATE 'CREATE TABLE t (a INT) DATA DIRECTORY=''/x'''
             CREATE PROCEDURE p() CREATE TABLE t (a INT) DATA DIRECTORY='/x'
-            """, .directory)
+            """, .directoryClause)
         expect("ALTER TABLE t DISCARD TABLESPACE\nALTER TABLE t IMPORT TABLESPACE\nALTER TABLE t IMPORT PARTITION p0 TABLESPACE", .tablespaceFile)
-        expect("CREATE TABLE t (a INT) ENGINE=CONNECT\nALTER TABLE t ENGINE = 'federated'\nCREATE TABLE t ENGINE Spider", .outsideEngine)
+        expect("CREATE TABLE t (a INT) ENGINE=CONNECT\nALTER TABLE t ENGINE = 'federated'\nCREATE TABLE t ENGINE Spider", .externalEngine)
         expect(
             """
             CREATE TABLE t (data INT, directory INT, INDEX directory (directory))
@@ -60,7 +60,7 @@ struct RepetitionTests {
             """
             CREATE TABLE t (g POINT NOT NULL, SPATIAL INDEX (g))
             CREATE TABLE t (a INT, g POINT NOT NULL, SPATIAL KEY s (g), KEY (a)) ENGINE=InnoDB
-            """, .keylessSpatial)
+            """, .spatialWithoutUniqueKey)
         expect(
             """
             CREATE TABLE t (a INT PRIMARY KEY, g POINT NOT NULL, SPATIAL INDEX (g))
@@ -75,19 +75,19 @@ struct RepetitionTests {
         expect(
             "CREATE TABLE c (i INT, FOREIGN KEY (i) REFERENCES p (i) ON DELETE SET NULL) WITH SYSTEM VERSIONING\n"
                 + "ALTER TABLE c ADD SYSTEM VERSIONING, ADD FOREIGN KEY (i) REFERENCES p (i) ON UPDATE CASCADE", .versionedCascade)
-        expect("CREATE TABLE t (k INT PRIMARY KEY) IGNORE SELECT 1 k\nCREATE TABLE t (k INT KEY) IGNORE (SELECT 1 k)", .ignoringQuery)
+        expect("CREATE TABLE t (k INT PRIMARY KEY) IGNORE SELECT 1 k\nCREATE TABLE t (k INT KEY) IGNORE (SELECT 1 k)", .createIgnoreSelect)
         expect("ANALYZE LOCAL TABLE t PERSISTENT FOR ALL\nANALYZE NO_WRITE_TO_BINLOG TABLE t PERSISTENT FOR COLUMNS (a) INDEXES ()", .localStatistics)
-        expect("DELETE FROM mysql.innodb_table_stats\nUPDATE mysql.innodb_index_stats SET stat_value=1", .ownStatistics)
+        expect("DELETE FROM mysql.innodb_table_stats\nUPDATE mysql.innodb_index_stats SET stat_value=1", .innoDBStatisticsWrite)
         expect("SET DEFAULT ROLE `r'o` FOR tu\nSET DEFAULT ROLE ro FOR 'a''b'@'%'\nSET DEFAULT ROLE `r\\o` FOR tu", .quotedRole)
         expect("CREATE ROLE r WITH ADMIN CURRENT_ROLE", .currentRole)
-        expect("BEGIN NOT ATOMIC CREATE OR REPLACE DATABASE d; END", .halfReplacedDatabase)
+        expect("BEGIN NOT ATOMIC CREATE OR REPLACE DATABASE d; END", .replacesReferencedDatabase)
         #expect(looks("CREATE OR REPLACE SCHEMA `a b` CHARSET latin1") == ["a b.: hasNoReferences"])
         expect(
             "CREATE EVENT e ON SCHEDULE AT NOW() + INTERVAL RAND() * 9 DAY DO SELECT 1\nALTER EVENT e ON SCHEDULE EVERY LENGTH(USER()) DAY",
-            .chanceInSchedule)
+            .nondeterministicSchedule)
         expect(
             "CREATE TABLE t (a INT, u VARCHAR(36) AS (UUID()) VIRTUAL)\nALTER TABLE t ADD u DOUBLE AS (RAND())\nALTER TABLE t MODIFY u DOUBLE AS (RAND())",
-            .chanceInGeneratedColumn)
+            .nondeterministicColumn)
         #expect(refusal("DELETE FROM mysql.gtid_slave_pos")?.code == .nodeOwned)
         #expect(refusal("TRUNCATE mysql.gtid_slave_pos")?.code == .nodeOwned)
         expect(

@@ -28,8 +28,8 @@ struct FactsTests {
         ([.setsSessionVariable, .setsSQLMode], "SET GLOBAL max_connections = 5, @@sql_mode = 'ANSI'"),
         (.setsForStatement, "SET STATEMENT sort_buffer_size = 65536 FOR SELECT 1"),
         (.setsForStatement, "SET STATEMENT max_statement_time = 5 FOR SELECT 1"),
-        (.takesTime, "SELECT SLEEP(1)"),
-        (.takesTime, "SELECT BENCHMARK(9, 1)"),
+        (.callsSleepOrBenchmark, "SELECT SLEEP(1)"),
+        (.callsSleepOrBenchmark, "SELECT BENCHMARK(9, 1)"),
         (.setsUserVariable, "SET @x = 1"),
         ([.setsUserVariable, .implicitlyCommits], "SET @x = 1, PASSWORD FOR 'a'@'%' = 'x'"),
         ([.setsUserVariable, .readsUserVariable], "SET @x = @y"),
@@ -43,12 +43,12 @@ struct FactsTests {
         ([], "SELECT '@x' /* @x */"),
         (.temporaryTable, "CREATE TEMPORARY TABLE t (a INT)"),
         (.temporaryTable, "DROP TEMPORARY TABLE t"),
-        (.prepares, "PREPARE p FROM 'SET @x = 1'"),
+        (.preparesStatement, "PREPARE p FROM 'SET @x = 1'"),
         (.executesPrepared, "EXECUTE p"),
         ([.executesPrepared, .readsUserVariable], "EXECUTE p USING @x"),
         (.setsUserVariable, "EXECUTE IMMEDIATE 'SET @x = 1'"),
-        (.deallocates, "DEALLOCATE PREPARE p"),
-        (.deallocates, "DROP PREPARE p"),
+        (.deallocatesStatement, "DEALLOCATE PREPARE p"),
+        (.deallocatesStatement, "DROP PREPARE p"),
         ([.locksTables, .implicitlyCommits], "LOCK TABLES t READ"),
         ([.locksTables, .implicitlyCommits, .locksForWriting], "LOCK TABLES t WRITE"),
         ([.unlocksTables, .implicitlyCommits], "UNLOCK TABLES"),
@@ -75,9 +75,9 @@ struct FactsTests {
         ([], "SELECT SETVAL(s, 5)"),
         (.advancesSequence, "ANALYZE SELECT NEXTVAL(s)"),
         (.implicitlyCommits, "CREATE TABLE t (a INT DEFAULT NEXT VALUE FOR s)"),
-        (.readsLastValue, "SELECT LASTVAL (s)"),
-        (.readsLastValue, "SELECT PREVIOUS VALUE FOR d.s"),
-        (.readsLastValue, "INSERT INTO t VALUES (PREVIOUS VALUE FOR s)"),
+        (.readsLastSequenceValue, "SELECT LASTVAL (s)"),
+        (.readsLastSequenceValue, "SELECT PREVIOUS VALUE FOR d.s"),
+        (.readsLastSequenceValue, "INSERT INTO t VALUES (PREVIOUS VALUE FOR s)"),
         ([], "SELECT previous, lastval FROM t"),
         (.callsFunction, "DO f(1)"),
         ([.callsFunction, .setsUserVariable], "SET @x = d.f()"),
@@ -104,7 +104,7 @@ struct FactsTests {
         (.implicitlyCommits, "CREATE OR REPLACE VIEW v AS SELECT ROW_COUNT(), f()"),
     ]
 
-    private func shape(_ text: String) -> UInt64? { sorted(text).classification?.shape }
+    private func shape(_ text: String) -> UInt64? { sorted(text).classification?.shapeHash }
 
     @Test func `texts that differ in their values only have one shape`() {
         let one = shape("SELECT c FROM t WHERE id = 17 AND name = 'Jessy'")
@@ -138,16 +138,16 @@ struct FactsTests {
 
     @Test func `a statement's facts tell what it does to its session`() {
         for (expected, statement) in Self.facts {
-            #expect(sorted(statement).classification?.facts == expected, "\(statement)")
+            #expect(sorted(statement).classification?.sessionFacts == expected, "\(statement)")
         }
     }
 
     @Test func `a sequence's values in Oracle's spelling are seen where the mode has it`() {
         for (fact, text) in [
-            (SessionFacts.advancesSequence, "SELECT d.s.nextval"), (.readsLastValue, "SELECT s.currval"), (.readsLastValue, "SELECT `s`.`currval`"),
+            (SessionFacts.advancesSequence, "SELECT d.s.nextval"), (.readsLastSequenceValue, "SELECT s.currval"), (.readsLastSequenceValue, "SELECT `s`.`currval`"),
         ] {
-            #expect(sorted(text, mode: LexicalMode(sqlMode: "ORACLE")).classification?.facts == fact, "\(text)")
-            #expect(sorted(text).classification?.facts == [], "\(text)")
+            #expect(sorted(text, mode: LexicalMode(sqlMode: "ORACLE")).classification?.sessionFacts == fact, "\(text)")
+            #expect(sorted(text).classification?.sessionFacts == [], "\(text)")
         }
     }
 
@@ -186,7 +186,7 @@ struct FactsTests {
     ]
 
     @Test func `a statement's verb tells what it does to the transaction`() {
-        for (verb, statement) in Self.transactions { #expect(sorted(statement).classification?.transaction == verb, "\(statement)") }
+        for (verb, statement) in Self.transactions { #expect(sorted(statement).classification?.transactionVerb == verb, "\(statement)") }
     }
 
     @Test func `USE names its database without quotes`() {

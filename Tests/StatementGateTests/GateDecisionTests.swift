@@ -84,7 +84,7 @@ struct VerdictTests {
             "GRANT r TO a", "REVOKE ALL PRIVILEGES, GRANT OPTION FROM a", "SET PASSWORD FOR a = PASSWORD('x')", "SET DEFAULT ROLE r FOR a",
             "/*!40101 CREATE USER a */",
         ] {
-            #expect(sorted(statement).classification?.office == .accounts, "\(statement)")
+            #expect(sorted(statement).classification?.adminScope == .accounts, "\(statement)")
             #expect(sorted(statement).classification?.administersOnly == false, "\(statement)")
         }
         for statement in [
@@ -93,11 +93,11 @@ struct VerdictTests {
             "SET PASSWORD FOR a = 'x', @y = f()", "SET PASSWORD FOR a = 'x', @y = (SELECT f())", "SET PASSWORD FOR a = 'x', GLOBAL read_only = 0",
             "ALTER USER ddbnode_admin@localhost ACCOUNT LOCK", "CREATE VIEW user AS SELECT 1", "CREATE TABLE user (a INT)",
         ] {
-            #expect(sorted(statement).classification?.office != .accounts, "\(statement)")
+            #expect(sorted(statement).classification?.adminScope != .accounts, "\(statement)")
         }
-        #expect(sorted("KILL 5").classification?.office == .connections)
-        #expect(sorted("BACKUP STAGE START").classification?.office == .server)
-        #expect(sorted("FLUSH TABLES WITH READ LOCK").classification?.office == .server)
+        #expect(sorted("KILL 5").classification?.adminScope == .connections)
+        #expect(sorted("BACKUP STAGE START").classification?.adminScope == .server)
+        #expect(sorted("FLUSH TABLES WITH READ LOCK").classification?.adminScope == .server)
     }
 
     @Test func `what everybody is granted, the shared account is granted`() {

@@ -12,8 +12,8 @@ struct LexicalModeTests {
         }
         #expect(LexicalMode(sqlMode: "NO_BACKSLASH_ESCAPES").noBackslashEscapes)
         #expect(!LexicalMode(sqlMode: "NO_BACKSLASH_ESCAPES").ansiQuotes)
-        #expect(LexicalMode(sqlMode: "ORACLE").oracle)
-        #expect(!LexicalMode(sqlMode: "ANSI").oracle)
+        #expect(LexicalMode(sqlMode: "ORACLE").isOracleMode)
+        #expect(!LexicalMode(sqlMode: "ANSI").isOracleMode)
     }
 
     @Test func `double quotes name things under ANSI_QUOTES`() {
@@ -25,7 +25,7 @@ struct LexicalModeTests {
         #expect(sorted(#"SET "sql_log_bin" = 0"#, mode: ansi).classification?.statementClass == .breaksReplication)
         #expect(sorted(#"EXECUTE IMMEDIATE "DROP TABLE t""#, mode: ansi).classification?.statementClass == .opaque)
         #expect(sorted(#"SELECT "a""b", "drop" FROM "update""#, mode: ansi).classification?.statementClass == .read)
-        #expect(sorted(#"SELECT @"a b""#, mode: ansi).classification?.facts == .readsUserVariable)
+        #expect(sorted(#"SELECT @"a b""#, mode: ansi).classification?.sessionFacts == .readsUserVariable)
     }
 
     @Test func `a backslash hides nothing under NO_BACKSLASH_ESCAPES`() {

@@ -152,7 +152,7 @@ struct OracleTests {
             "CREATE TRIGGER r BEFORE INSERT ON t FOR EACH ROW SET NEW.server_id = 5",
         ]
         for text in own { #expect(sorted(text).classification?.statementClass == .tableDefinition, "\(text)") }
-        #expect(sorted("BEGIN NOT ATOMIC DECLARE x INT; SET x = 1; SELECT x; END").classification?.facts == [])
+        #expect(sorted("BEGIN NOT ATOMIC DECLARE x INT; SET x = 1; SELECT x; END").classification?.sessionFacts == [])
         let servers = [
             "CREATE PROCEDURE p(IN a INT) SET server_id = 5", "CREATE PROCEDURE p(IN server_id INT) SET SESSION server_id = 5",
             "CREATE PROCEDURE p(IN server_id INT) SET @@server_id = 5",

@@ -6,7 +6,7 @@ struct PreparedStatementsTests {
     private func session(_ statements: String...) -> PreparedStatements {
         var prepared = PreparedStatements()
         for statement in statements {
-            if let classification = sorted(statement, prepared: prepared).classification { prepared.applied(classification) }
+            if let classification = sorted(statement, prepared: prepared).classification { prepared.recordPreparations(classification) }
         }
         return prepared
     }
@@ -17,12 +17,12 @@ struct PreparedStatementsTests {
         #expect(sorted("EXECUTE `DEL` USING 1", prepared: prepared).classification?.statementClass == .write)
         #expect(verdict(sorted("EXECUTE `drop`", prepared: prepared), .slave).word == "DROP-REFUSED")
         #expect(verdict(sorted("EXECUTE one", prepared: prepared), .slave) == .inSession)
-        #expect(sorted("EXECUTE one", prepared: prepared).classification?.facts == [.executesPrepared, .readsUserVariable])
+        #expect(sorted("EXECUTE one", prepared: prepared).classification?.sessionFacts == [.executesPrepared, .readsUserVariable])
     }
 
     @Test func `EXECUTE forwards the transaction's verb and the database`() {
         let prepared = session("PREPARE c FROM 'COMMIT'", "PREPARE u FROM 'USE shop'")
-        #expect(sorted("EXECUTE c", prepared: prepared).classification?.transaction == .commit(chain: false))
+        #expect(sorted("EXECUTE c", prepared: prepared).classification?.transactionVerb == .commit(chain: false))
         #expect(sorted("EXECUTE u", prepared: prepared).classification?.database == Array("shop".utf8))
     }
 
@@ -58,11 +58,11 @@ struct PreparedStatementsTests {
     @Test func `names beyond the limit are opaque`() {
         var prepared = PreparedStatements()
         for number in 0...PreparedStatements.countMax {
-            if let classification = sorted("PREPARE p\(number) FROM 'SELECT 1'").classification { prepared.applied(classification) }
+            if let classification = sorted("PREPARE p\(number) FROM 'SELECT 1'").classification { prepared.recordPreparations(classification) }
         }
         #expect(sorted("EXECUTE p0", prepared: prepared).classification?.statementClass == .session)
         #expect(sorted("EXECUTE p\(PreparedStatements.countMax)", prepared: prepared).classification?.statementClass == .opaque)
-        if let again = sorted("PREPARE p0 FROM 'DELETE FROM t'").classification { prepared.applied(again) }
+        if let again = sorted("PREPARE p0 FROM 'DELETE FROM t'").classification { prepared.recordPreparations(again) }
         #expect(sorted("EXECUTE p0", prepared: prepared).classification?.statementClass == .write)
     }
 
@@ -73,10 +73,10 @@ struct PreparedStatementsTests {
     }
 
     @Test func `what is prepared is told by name and class`() {
-        let prepared = sorted("PREPARE `a``b` FROM 'DELETE FROM t'").classification?.prepared
+        let prepared = sorted("PREPARE `a``b` FROM 'DELETE FROM t'").classification?.lastPreparation
         #expect(prepared?.name == Array("a`b".utf8))
         #expect(prepared?.statement?.statementClass == .write)
-        #expect(sorted("DEALLOCATE PREPARE p").classification?.prepared?.statement == nil)
+        #expect(sorted("DEALLOCATE PREPARE p").classification?.lastPreparation?.statement == nil)
     }
 
     @Test func `where a text is worked out by the server, its place is told`() {
@@ -88,7 +88,7 @@ struct PreparedStatementsTests {
             ("EXECUTE IMMEDIATE @x; SELECT 1", nil), ("EXECUTE IMMEDIATE 'EXECUTE IMMEDIATE @x'", nil),
         ]
         for (sql, expected) in cases {
-            let place = sorted(sql).classification?.dynamicText?.expression
+            let place = sorted(sql).classification?.dynamicText?.expressionRange
             #expect(place.map { String(decoding: Array(sql.utf8)[$0], as: UTF8.self) } == expected, "\(sql)")
         }
     }

@@ -4,20 +4,20 @@ import Testing
 struct TrackingSettingsTests {
     private func settings(_ sql: String) -> TrackingSettings? { TrackingSettings(Array(sql.utf8), mode: .standard) }
 
-    private func text(_ sql: String) -> String? { settings(sql).map { String(decoding: $0.sql, as: UTF8.self) } }
+    private func text(_ sql: String) -> String? { settings(sql).map { String(decoding: $0.rewrittenSQL, as: UTF8.self) } }
 
     @Test func `the server keeps what the node needs to hear, and the client's wish is known`() {
         let some = settings(
             "SET NAMES utf8mb4, @@session.session_track_system_variables := ' last_gtid, Sql_Mode', session_track_schema=off, autocommit=1")
         #expect(some?.variables == .named(["last_gtid", "sql_mode"]))
-        #expect(some?.schema == false)
-        #expect(some?.stateChange == nil)
+        #expect(some?.tracksSchema == false)
+        #expect(some?.tracksStateChange == nil)
         #expect(
             text("set session session_track_system_variables = CONCAT(@@session_track_system_variables, ',last_gtid'), autocommit=1")
                 == "set session session_track_system_variables = 'last_gtid,unique_checks,*', autocommit=1")
         #expect(settings("SET session_track_system_variables=CONCAT(@@session_track_system_variables, ',a')")?.variables == .all)
-        #expect(settings("SET session_track_system_variables=DEFAULT")?.variables == .usual)
-        #expect(settings("SET session_track_state_change=1")?.stateChange == true)
+        #expect(settings("SET session_track_system_variables=DEFAULT")?.variables == .serverDefault)
+        #expect(settings("SET session_track_state_change=1")?.tracksStateChange == true)
     }
 
     @Test func `a variable without a scope is given one, wherever it is set`() {

@@ -72,17 +72,17 @@ struct BinlogImportTests {
         let (files, outcome) = try run()
         #expect(expected.gtids.count >= 3)
         #expect(try imported(files) == expected.gtids)
-        #expect(outcome.transactions == expected.gtids.count && outcome.end == Position(expected.gtids.last) && outcome.bytes > 3_000_000)
+        #expect(outcome.transactionCount == expected.gtids.count && outcome.end == Position(expected.gtids.last) && outcome.eventBytes > 3_000_000)
         let before = try Made.gtids(Array(expected.paths[..<expected.first])).last
-        #expect(outcome.start == Position(before) && files.index.first == outcome.start)
-        #expect(files.history.state == expected.gtids.suffix(1))
+        #expect(outcome.start == Position(before) && files.index.startsAfter == outcome.start)
+        #expect(files.history.gtidState == expected.gtids.suffix(1))
         for segment in files.index.segments {
             let summary = try Made.scan("\(directory)/\(segment.fileName)")
             #expect(summary.openGroup == nil && summary.validBytes == summary.scannedBytes)
         }
         // Again, as after a crash in the midst, and after a reopening.
         #expect(try run().outcome == outcome)
-        #expect(try open().state.written == outcome.end)
+        #expect(try open().state.writtenPosition == outcome.end)
         // Torn within the last transaction. A checkpoint may follow it, which the server writes in its own time.
         let newest = expected.paths[expected.paths.count - 1]
         let events = ProcessFacts.shell("mariadb-binlog --no-defaults '\(newest)'").output.split(separator: "\n")
@@ -109,7 +109,7 @@ struct BinlogImportTests {
 
     /// A file of the binlog: what comes before it, then events.
     private func write(_ number: Int, after state: [String], inUse: Bool = false, _ events: [[UInt8]]) {
-        var head = format.served
+        var head = format.bytesForNewReplica
         if inUse { head[17] |= 1 }
         let list = ArtificialEvent.gtidList(state.compactMap { GTID($0) }, serverID: 1, checksum: Digests.crc32)
         File.write([0xfe, 0x62, 0x69, 0x6e] + head + list + events.flatMap { $0 }, to: "\(database)/binlog.00000\(number)")
@@ -125,10 +125,10 @@ struct BinlogImportTests {
         write(3, after: ["0-1-3", "0-258-5"], bytes(5..<8))
         list("./binlog.000001", "./binlog.000002", "\(database)/binlog.000003")
         let (files, outcome) = try run()
-        #expect(outcome.start == Position(GTID("0-1-3")) && outcome.end == Position(made[7].gtid) && outcome.transactions == 5)
-        #expect(outcome.bytes == bytes(3..<8).joined().count)
+        #expect(outcome.start == Position(GTID("0-1-3")) && outcome.end == Position(made[7].gtid) && outcome.transactionCount == 5)
+        #expect(outcome.eventBytes == bytes(3..<8).joined().count)
         #expect(try imported(files) == made[3...].map(\.gtid))
-        #expect(files.history.state == ["0-1-3", "0-258-5", "0-769-6", "0-1027-8"].compactMap { GTID($0) })
+        #expect(files.history.gtidState == ["0-1-3", "0-258-5", "0-769-6", "0-1027-8"].compactMap { GTID($0) })
         #expect(try open().history == files.history)
     }
 
@@ -137,7 +137,7 @@ struct BinlogImportTests {
         write(2, after: ["0-1-3"], bytes(3..<8))
         list("./binlog.000001", "./binlog.000002")
         let (files, outcome) = try run()
-        #expect(outcome.start == .start && outcome.transactions == 8 && files.history.isComplete)
+        #expect(outcome.start == .start && outcome.transactionCount == 8 && files.history.isComplete)
         #expect(try imported(files) == made.map(\.gtid))
     }
 
@@ -146,7 +146,7 @@ struct BinlogImportTests {
         list("./binlog.000001")
         let (files, outcome) = try run()
         #expect(outcome.start == Position(GTID("0-258-5")))
-        #expect(Array(files.history.state.prefix(2)) == ["0-1-3", "0-258-5"].compactMap { GTID($0) })
+        #expect(Array(files.history.gtidState.prefix(2)) == ["0-1-3", "0-258-5"].compactMap { GTID($0) })
     }
 
     @Test func `a transaction that broke off in the middle is dropped`() throws {
@@ -156,7 +156,7 @@ struct BinlogImportTests {
         write(3, after: ["0-1-3", "0-258-4"], [checkpoint(1)] + bytes(4..<8) + [Array(repeating: 0, count: 50)])
         list("./binlog.000001", "./binlog.000002", "./binlog.000003")
         let (files, outcome) = try run()
-        #expect(outcome.transactions == 8 && outcome.bytes == bytes(0..<8).joined().count)
+        #expect(outcome.transactionCount == 8 && outcome.eventBytes == bytes(0..<8).joined().count)
         #expect(try imported(files) == made.map(\.gtid))
         #expect(try open().state == files.state)
     }
@@ -170,7 +170,7 @@ struct BinlogImportTests {
         for count in stride(from: 0, to: whole.count, by: 7) {
             File.write(whole[..<count], to: database + "/binlog.000002")
             let missing = whole.count - count
-            #expect(try run().outcome.transactions == 3 + (missing == 0 ? 2 : missing <= lengths[1] ? 1 : 0), "\(count) of \(whole.count)")
+            #expect(try run().outcome.transactionCount == 3 + (missing == 0 ? 2 : missing <= lengths[1] ? 1 : 0), "\(count) of \(whole.count)")
         }
     }
 
@@ -206,7 +206,7 @@ struct BinlogImportTests {
         write(2, after: ["0-1-3"], [checkpoint(2), made[1].bytes])
         let backwards = #expect(throws: JournalProblem.self) { try run() }
         #expect(backwards?.description.hasSuffix("came after 0-1-3: the binlog goes backwards") == true)
-        File.write([0xfe, 0x62, 0x69, 0x6e] + format.served + made[1].bytes, to: database + "/binlog.000002")
+        File.write([0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + made[1].bytes, to: database + "/binlog.000002")
         #expect(#expect(throws: JournalProblem.self) { try run() }?.description.contains("has no GTID list in its header") == true)
     }
 
@@ -215,7 +215,7 @@ struct BinlogImportTests {
         list("./binlog.000001")
         let files = try open()
         #expect(try withFileSizeLimit(400) { #expect(throws: JournalProblem.self) { try BinlogImport.run(from: database, into: files) } } != nil)
-        #expect(try BinlogImport.run(from: database, into: files).transactions == 8)
+        #expect(try BinlogImport.run(from: database, into: files).transactionCount == 8)
         #expect(try open().state == files.state)
     }
 
@@ -230,9 +230,9 @@ struct BinlogImportTests {
         let result: Result<BinlogImport.Outcome, JournalProblem> = try await answer { _, done in
             journal.importBinlog(from: database) { done($0) }
         }
-        #expect(try result.get().transactions == 8)
+        #expect(try result.get().transactionCount == 8)
         let state = await journal.state
-        #expect(state.durable == Position(made[7].gtid) && state.written == state.durable)
-        #expect(state.history.state.count == 4 && state.index.first == .start)
+        #expect(state.durablePosition == Position(made[7].gtid) && state.writtenPosition == state.durablePosition)
+        #expect(state.history.gtidState.count == 4 && state.index.startsAfter == .start)
     }
 }

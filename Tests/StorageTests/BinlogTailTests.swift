@@ -32,7 +32,7 @@ struct BinlogTailTests {
         }
 
         func read() {
-            tail?.read { gtid, events in
+            tail?.readNewTransactions { gtid, events in
                 self.taken.append(gtid.sequence)
                 self.bytes += events
             }
@@ -53,7 +53,7 @@ struct BinlogTailTests {
     private static let head = 256
 
     private func group(_ sequence: UInt64) throws -> [UInt8] {
-        try #require(EpochMarker.group(GTID(domain: 0, server: 257, sequence: sequence), timestamp: 1, checksum: Digests.crc32))
+        try #require(EpochMarker.encodeTransaction(GTID(domain: 0, server: 257, sequence: sequence), timestamp: 1, checksum: Digests.crc32))
     }
 
     private func withTail(_ body: (Reader, TestDirectory, File) async throws -> Void) async throws {

@@ -57,7 +57,7 @@ import Testing
     /// The binlog of a database that is down.
     private func binlog() {
         let list = ArtificialEvent.gtidList([], serverID: 1, checksum: Digests.crc32)
-        let bytes = [0xfe, 0x62, 0x69, 0x6e] + format.served + list + holed.flatMap(\.bytes)
+        let bytes = [0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + list + holed.flatMap(\.bytes)
         File.write(bytes, to: folder.path + "/mariadb/binlog.000001")
         File.write(Array("./binlog.000001\n".utf8), to: folder.path + "/mariadb/binlog.index")
     }
@@ -71,6 +71,6 @@ import Testing
     @Test func `nor is it sent to slaves`() throws {
         binlog()
         let cursor = BinlogFileCursor(folder.path + "/mariadb", after: Position(made[0].gtid), upTo: Position(made[7].gtid))
-        requireGap { _ = try cursor.read() }
+        requireGap { _ = try cursor.readChunk() }
     }
 }

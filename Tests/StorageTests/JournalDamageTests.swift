@@ -60,22 +60,22 @@ struct JournalDamageTests {
     private func check(_ files: JournalFiles, _ count: Int, _ what: String) throws {
         let state = files.state
         // A prefix of what was written, and the very bytes.
-        let held = try #require((0...count).first { gtid($0) == state.written }, "\(what): \(state.written)")
+        let held = try #require((0...count).first { gtid($0) == state.writtenPosition }, "\(what): \(state.writtenPosition)")
         let events = state.index.segments.flatMap { segment -> [UInt8] in
             let bytes = File.read(directory + "/" + segment.fileName)
             var at = 4
             for _ in 0..<2 { at += bytes[at...].withUnsafeBytes { EventHeader($0)?.eventBytes ?? 0 } }
-            return Array(bytes[at..<segment.bytes])
+            return Array(bytes[at..<segment.sizeBytes])
         }
-        let first = try #require((0...count).first { gtid($0) == state.index.first ?? .start })
+        let first = try #require((0...count).first { gtid($0) == state.index.startsAfter ?? .start })
         #expect(events == recording.transactions[first..<max(first, held)].flatMap(\.bytes), "\(what)")
         guard held < count else { return }
         // It is known that more was acknowledged, and what was wrong is told.
-        #expect(LogEnd(state.written) < state.promise.logEnd, "\(what): silently shorter")
-        #expect(VoterState(logEnd: LogEnd(state.written), acknowledged: state.promise.logEnd, configuration: .unknown, isElectable: true).isShort)
+        #expect(LogEnd(state.writtenPosition) < state.acknowledgedLimit.logEnd, "\(what): silently shorter")
+        #expect(VoterState(logEnd: LogEnd(state.writtenPosition), acknowledged: state.acknowledgedLimit.logEnd, configuration: .unknown, isElectable: true).hasLostAckedEntries)
         // The next opening finds it in order, and still knows.
         let again = try open()
-        #expect(again.state.written == state.written && again.state.promise == state.promise, "\(what)")
+        #expect(again.state.writtenPosition == state.writtenPosition && again.state.acknowledgedLimit == state.acknowledgedLimit, "\(what)")
         #expect(again.findings.allSatisfy { $0.kind == .markLost }, "\(what)")
     }
 
@@ -95,7 +95,7 @@ struct JournalDamageTests {
                 let opened = try open(segmentBytes: segmentBytes)
                 try check(opened, 8, "file \(number), byte \(at)")
                 // The format description's in-use flag alone is summed by nobody, and means nothing here.
-                if opened.state.written != gtid(8) || opened.findings.isEmpty, at != 21 {
+                if opened.state.writtenPosition != gtid(8) || opened.findings.isEmpty, at != 21 {
                     #expect(!opened.findings.isEmpty, "file \(number), byte \(at)")
                 }
             }
@@ -112,7 +112,7 @@ struct JournalDamageTests {
                 File.write(whole[..<count], to: path(number))
                 let opened = try open(segmentBytes: segmentBytes)
                 try check(opened, 8, "file \(number) cut to \(count)")
-                #expect(opened.state.written != gtid(8), "file \(number) cut to \(count)")
+                #expect(opened.state.writtenPosition != gtid(8), "file \(number) cut to \(count)")
             }
         }
     }
@@ -123,7 +123,7 @@ struct JournalDamageTests {
         let files = try open(segmentBytes: Self.oneEach)
         // Without the first the rest follows on something that is not here; that is for the database to say.
         if missing > 1 { try check(files, 8, "file \(missing) gone") }
-        #expect(files.state.written == (missing == 1 ? gtid(8) : gtid(missing - 1)))
+        #expect(files.state.writtenPosition == (missing == 1 ? gtid(8) : gtid(missing - 1)))
         #expect(missing == 1 || missing == 8 || !files.findings.isEmpty)
     }
 
@@ -134,7 +134,7 @@ struct JournalDamageTests {
         File.write(first, to: path(other))
         let files = try open(segmentBytes: Self.oneEach)
         try check(files, 8, "\(one) and \(other)")
-        #expect(files.findings.first?.why.contains("and the file before it ends with") == true)
+        #expect(files.findings.first?.reason.contains("and the file before it ends with") == true)
     }
 
     @Test func `a bit flipped anywhere in the mark, or its tail cut, leaves nobody in the belief that it is known`() throws {
@@ -145,17 +145,17 @@ struct JournalDamageTests {
             for bytes in [Array(whole[..<at]), whole.enumerated().map { $0 == at ? $1 ^ 1 << (at % 8) : $1 }] {
                 File.write(bytes, to: mark)
                 let files = try open()
-                #expect(files.state.promise == .unknown && files.findings.map(\.kind) == [.markLost], "byte \(at)")
-                #expect(files.state.written == gtid(8))
+                #expect(files.state.acknowledgedLimit == .unknown && files.findings.map(\.kind) == [.markLost], "byte \(at)")
+                #expect(files.state.writtenPosition == gtid(8))
             }
         }
         unlink(mark)
-        #expect(try open().state.promise == .unknown)
+        #expect(try open().state.acknowledgedLimit == .unknown)
         // That stays, until it was settled.
         let files = try open()
-        #expect(files.perform([.dropOpenGroup]) == nil && files.state.promise == .unknown)
-        try files.promise(only: gtid(8))
-        #expect(try open().state.promise == .upTo(gtid(8)))
+        #expect(files.perform([.dropOpenGroup]) == nil && files.state.acknowledgedLimit == .unknown)
+        try files.limitAcknowledged(only: gtid(8))
+        #expect(try open().state.acknowledgedLimit == .upTo(gtid(8)))
     }
 
     @Test func `a bit flipped anywhere in the start of an empty journal is found, and the database is asked`() throws {
@@ -167,11 +167,11 @@ struct JournalDamageTests {
             for bytes in [Array(whole[..<at]), whole.enumerated().map { $0 == at ? $1 ^ 1 << (at % 8) : $1 }] {
                 File.write(bytes, to: start)
                 let opened = try open()
-                #expect(opened.state.isNew && opened.findings.map(\.kind) == [.startLost] && opened.state.promise == .upTo(gtid(5)), "byte \(at)")
+                #expect(opened.state.isNew && opened.findings.map(\.kind) == [.startLost] && opened.state.acknowledgedLimit == .upTo(gtid(5)), "byte \(at)")
             }
         }
         File.write(Array("\(gtid(5))\n".utf8), to: start)
-        #expect(try open().state.written == gtid(5), "an earlier version's")
+        #expect(try open().state.writtenPosition == gtid(5), "an earlier version's")
     }
 
     // MARK: What is told, and what becomes of it
@@ -185,16 +185,16 @@ struct JournalDamageTests {
         File.write(bytes, to: path(1))
         let files = try open()
         let finding = try #require(files.findings.first)
-        #expect(files.state.written == gtid(4) && files.state.promise == .upTo(gtid(8)))
-        #expect(finding.file == path(1) && finding.bytes == whole.count - begin && finding.why.contains("checksum is wrong"))
+        #expect(files.state.writtenPosition == gtid(4) && files.state.acknowledgedLimit == .upTo(gtid(8)))
+        #expect(finding.file == path(1) && finding.removedBytes == whole.count - begin && finding.reason.contains("checksum is wrong"))
         #expect((begin..<begin + 60).contains(finding.offset))
         #expect(finding.kind == .damage(keptIn: folder.path + "/cut-off/damaged-1"))
         #expect(File.read(folder.path + "/cut-off/damaged-1/journal.000001") == bytes)
         // It is fetched again, and then all is well.
         #expect(files.perform(recording.transactions[4...6].map(\.append)) == nil)
-        #expect(files.state.promise == .upTo(gtid(8)), "not yet")
+        #expect(files.state.acknowledgedLimit == .upTo(gtid(8)), "not yet")
         #expect(files.perform([recording.transactions[7].append]) == nil)
-        #expect(LogEnd(files.state.written) == files.state.promise.logEnd && File.read(path(1)).prefix(whole.count) == whole[...])
+        #expect(LogEnd(files.state.writtenPosition) == files.state.acknowledgedLimit.logEnd && File.read(path(1)).prefix(whole.count) == whole[...])
         #expect(try open().findings.isEmpty)
     }
 
@@ -220,7 +220,7 @@ struct JournalDamageTests {
             files.findings == [
                 JournalFinding(kind: .tornEnd, file: path(1), offset: whole.count + 42, bytes: 50, why: "a binlog event is cut short")
             ])
-        #expect(files.state.written == gtid(7) && files.state.promise == .upTo(gtid(7)))
+        #expect(files.state.writtenPosition == gtid(7) && files.state.acknowledgedLimit == .upTo(gtid(7)))
         File.write(whole + [UInt8](repeating: 0, count: 4096), to: path(1))
         #expect(try open().findings.isEmpty, "the zeros that a file is kept longer by are nothing to tell of")
     }
@@ -241,7 +241,7 @@ struct JournalDamageTests {
         let line = explanation + " " + ChecksummedText.checksum(explanation)
         File.write(Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8), to: mark)
         let opened = try open()
-        #expect(opened.findings.map(\.kind) == [.tornEnd] && opened.state.written == gtid(5) && opened.state.promise == .upTo(gtid(5)))
+        #expect(opened.findings.map(\.kind) == [.tornEnd] && opened.state.writtenPosition == gtid(5) && opened.state.acknowledgedLimit == .upTo(gtid(5)))
         // What was acknowledged is no such thing.
         restore(copy)
         var early = File.read(path(1))
@@ -255,33 +255,33 @@ struct JournalDamageTests {
         try filled()
         unlink(mark)
         let files = try open(isMarked: false)
-        #expect(files.state.promise == .upTo(gtid(8)) && files.findings.isEmpty)
+        #expect(files.state.acknowledgedLimit == .upTo(gtid(8)) && files.findings.isEmpty)
         // A damaged one: nobody knows what it acknowledged.
         unlink(mark)
         var bytes = File.read(path(1))
         bytes[400] ^= 1
         File.write(bytes, to: path(1))
-        #expect(try open(isMarked: false).state.promise == .unknown)
+        #expect(try open(isMarked: false).state.acknowledgedLimit == .unknown)
     }
 
     @Test func `what a leader has cut is not missed, and what is missing is not forgotten by a cut`() throws {
         let files = try filled()
-        _ = try files.cut(to: gtid(6), savingTo: nil)
-        #expect(files.state.promise == .upTo(gtid(6)))
+        _ = try files.truncate(to: gtid(6), savingTo: nil)
+        #expect(files.state.acknowledgedLimit == .upTo(gtid(6)))
         let whole = File.read(path(1))
         File.write(whole[..<(whole.count - 1)], to: path(1))
         let short = try open()
-        #expect(short.state.written == gtid(5) && short.state.promise == .upTo(gtid(6)))
-        _ = try short.cut(to: gtid(4), savingTo: nil)
-        #expect(short.state.promise == .upTo(gtid(6)))
+        #expect(short.state.writtenPosition == gtid(5) && short.state.acknowledgedLimit == .upTo(gtid(6)))
+        _ = try short.truncate(to: gtid(4), savingTo: nil)
+        #expect(short.state.acknowledgedLimit == .upTo(gtid(6)))
     }
 
     @Test func `a journal that begins again before what was acknowledged is short`() throws {
         let files = try filled()
         try files.startOver(after: gtid(3))
-        #expect(files.state.promise == .upTo(gtid(8)))
+        #expect(files.state.acknowledgedLimit == .upTo(gtid(8)))
         try files.startOver(after: gtid(8))
-        #expect(try open().state.promise == .upTo(gtid(8)))
+        #expect(try open().state.acknowledgedLimit == .upTo(gtid(8)))
     }
 
     @Test func `damage that comes while the journal is open is found by who reads it, and mended`() throws {
@@ -293,15 +293,15 @@ struct JournalDamageTests {
         let problem = #expect(throws: JournalReadProblem.self) { try reader.read(files.index) }
         #expect(problem?.description == "journal.000001: a binlog event's checksum is wrong: its bytes were damaged")
         try files.rescan()
-        #expect(files.state.written == gtid(7) && files.state.promise == .upTo(gtid(8)))
+        #expect(files.state.writtenPosition == gtid(7) && files.state.acknowledgedLimit == .upTo(gtid(8)))
         #expect(files.perform([recording.transactions[7].append]) == nil)
-        #expect(try open().state.written == gtid(8))
+        #expect(try open().state.writtenPosition == gtid(8))
     }
 
     @Test func `a saved tail that was damaged does not pass for whole`() throws {
         let files = try filled()
         let tail = folder.path + "/cut-off/after.binlog"
-        _ = try files.cut(to: gtid(3), savingTo: tail)
+        _ = try files.truncate(to: gtid(3), savingTo: tail)
         let whole = File.read(tail)
         for at in stride(from: 0, to: whole.count, by: 3) where at != 21 {
             var bytes = whole

@@ -51,7 +51,7 @@ struct JournalFilesTests {
             var at = 4
             // The format description and the GTID list are each file's own.
             for _ in 0..<2 { at += bytes[at...].withUnsafeBytes { EventHeader($0)?.eventBytes ?? 0 } }
-            return Array(bytes[at..<segment.bytes])
+            return Array(bytes[at..<segment.sizeBytes])
         }
     }
 
@@ -65,7 +65,7 @@ struct JournalFilesTests {
     func `what is appended is there again after a reopening, in files of the size asked for`(_ segmentBytes: Int) throws {
         let files = try filled(8, segmentBytes: segmentBytes)
         let index = files.index
-        #expect(index.first == .start && index.last == gtid(8))
+        #expect(index.startsAfter == .start && index.lastPosition == gtid(8))
         #expect(segmentBytes == 1 << 20 ? index.segments.count == 1 : index.segments.count > 1)
         #expect(segmentBytes != Self.oneEach || index.segments.count == 8)
         #expect(events(index) == recording.transactions.prefix(8).flatMap(\.bytes))
@@ -95,7 +95,7 @@ struct JournalFilesTests {
         for cut in (whole.count - last)..<whole.count {
             File.write(whole[..<cut], to: path(1))
             let (files, index) = try open()
-            #expect(index.last == gtid(2), "cut at \(cut)")
+            #expect(index.lastPosition == gtid(2), "cut at \(cut)")
             #expect(index.totalBytes == whole.count - last)
             #expect(File.read(path(1)).count == whole.count - last)
             if cut % 50 == 0 {
@@ -113,7 +113,7 @@ struct JournalFilesTests {
         for index in damaged.indices.suffix(last / 2) { damaged[index] = 0 }
         for bytes in [whole[..<(whole.count - last)] + [UInt8](repeating: 0, count: 4096), damaged[...]] {
             File.write(bytes, to: path(1))
-            #expect(try open().index.last == gtid(2))
+            #expect(try open().index.lastPosition == gtid(2))
             #expect(File.read(path(1)) == Array(whole[..<(whole.count - last)]))
         }
     }
@@ -125,7 +125,7 @@ struct JournalFilesTests {
         for cut in 0..<head {
             File.write(whole[..<cut], to: path(2))
             let (files, index) = try open(segmentBytes: Self.oneEach)
-            #expect(index.segments.count == 1 && index.last == gtid(1), "cut at \(cut)")
+            #expect(index.segments.count == 1 && index.lastPosition == gtid(1), "cut at \(cut)")
             #expect(access(path(2), F_OK) != 0)
             if cut % 40 == 0 { #expect(files.perform([recording.transactions[1].append]) == nil && File.read(path(2)) == whole) }
         }
@@ -137,12 +137,12 @@ struct JournalFilesTests {
         let third = recording.transactions[2]
         let half = Array(third.bytes[..<60])
         #expect(files.perform([.append(half, through: nil, wholeBytes: 0)]) == nil)
-        #expect(files.index.last == gtid(2) && files.index.totalBytes == size)
+        #expect(files.index.lastPosition == gtid(2) && files.index.totalBytes == size)
         #expect(File.read(path(1)).count == size + 60)
         #expect(files.perform([.dropOpenGroup]) == nil)
         #expect(File.read(path(1)).count == size)
         #expect(files.perform([.append(half, through: nil, wholeBytes: 0), .dropOpenGroup, .dropOpenGroup, third.append]) == nil)
-        #expect(files.index.last == gtid(3))
+        #expect(files.index.lastPosition == gtid(3))
         #expect(events(try open().index) == recording.transactions.prefix(3).flatMap(\.bytes))
     }
 
@@ -150,11 +150,11 @@ struct JournalFilesTests {
         let files = try filled(1)
         let (second, third) = (recording.transactions[1], recording.transactions[2])
         #expect(files.perform([.append(Array(second.bytes[..<70]), through: nil, wholeBytes: 0)]) == nil)
-        #expect(files.index.last == gtid(1))
+        #expect(files.index.lastPosition == gtid(1))
         let rest = Array(second.bytes[70...])
         #expect(files.perform([.append(rest + third.bytes[..<50], through: second.gtid, wholeBytes: rest.count)]) == nil)
-        #expect(files.index.last == gtid(2))
-        #expect(try open().index.last == gtid(2))
+        #expect(files.index.lastPosition == gtid(2))
+        #expect(try open().index.lastPosition == gtid(2))
     }
 
     @Test func `a large transaction is not split over files`() throws {
@@ -173,12 +173,12 @@ struct JournalFilesTests {
     @Test func `purging removes the files that are applied, never the newest`() throws {
         let files = try filled(6, segmentBytes: Self.oneEach)
         files.purge(upTo: gtid(3))
-        #expect(files.index.first == gtid(3) && files.index.segments.map(\.number) == [4, 5, 6])
+        #expect(files.index.startsAfter == gtid(3) && files.index.segments.map(\.number) == [4, 5, 6])
         #expect(try open().index == files.index)
         files.purge(upTo: gtid(6))
         #expect(files.index.segments.map(\.number) == [6])
         files.purge(upTo: gtid(6))
-        #expect(try open(segmentBytes: Self.oneEach).index.last == gtid(6))
+        #expect(try open(segmentBytes: Self.oneEach).index.lastPosition == gtid(6))
         #expect(files.perform([recording.transactions[6].append]) == nil)
         #expect(try open().index.segments.map(\.number) == [6, 7])
     }
@@ -189,7 +189,7 @@ struct JournalFilesTests {
         #expect(files.index == .empty)
         #expect(try open().index == .empty)
         #expect(files.perform([.format(recording.format)] + recording.transactions[8...].map(\.append)) == nil)
-        #expect(files.index.first == gtid(8))
+        #expect(files.index.startsAfter == gtid(8))
         #expect(try open().index == files.index)
     }
 
@@ -199,7 +199,7 @@ struct JournalFilesTests {
         #expect(files.perform([.format(recording.format), recording.transactions[1].append]) == nil)
         #expect(files.index.segments.count == 1)
         #expect(files.perform([.format(other), recording.transactions[2].append]) == nil)
-        #expect(files.index.segments.count == 2 && files.index.last == gtid(3))
+        #expect(files.index.segments.count == 2 && files.index.lastPosition == gtid(3))
         #expect(try open().index == files.index)
     }
 
@@ -218,7 +218,7 @@ struct JournalFilesTests {
         #expect(file == path(1) && error.code == EFBIG)
         #expect(files.index == index && File.read(path(1)) == bytes)
         #expect(files.perform([recording.transactions[3].append]) == nil)
-        #expect(try open().index.last == gtid(4))
+        #expect(try open().index.lastPosition == gtid(4))
     }
 
     @Test func `a new file that can't be written leaves the journal as it was`() throws {
@@ -235,9 +235,9 @@ struct JournalFilesTests {
         let bytes = File.read(path(1))
         #expect(try withFileSizeLimit(bytes.count + 30) { files.write([recording.transactions[3].append], failures: 0) } != nil)
         #expect(files.write([recording.transactions[4].append], failures: 0) == nil && files.makeDurable() == nil)
-        #expect(files.state.index.last == gtid(3) && File.read(path(1)) == bytes)
+        #expect(files.state.index.lastPosition == gtid(3) && File.read(path(1)) == bytes)
         #expect(files.perform([recording.transactions[3].append]) == nil)
-        #expect(try open().index.last == gtid(4))
+        #expect(try open().index.lastPosition == gtid(4))
     }
 
     /// What was whole before the failure is lost with it, unless it was made durable on the way.
@@ -247,9 +247,9 @@ struct JournalFilesTests {
         let next = recording.transactions[3...5]
         let room = bytes.count + recording.transactions[3].bytes.count + recording.transactions[4].bytes.count + 10
         #expect(try withFileSizeLimit(room) { files.perform(next.map(\.append)) } != nil)
-        #expect(files.index.last == gtid(3) && File.read(path(1)) == bytes)
+        #expect(files.index.lastPosition == gtid(3) && File.read(path(1)) == bytes)
         #expect(files.perform(next.map(\.append)) == nil)
-        #expect(try open().index.last == gtid(6))
+        #expect(try open().index.lastPosition == gtid(6))
     }
 
     @Test(.enabled(if: geteuid() == 0, "only root may mount"))
@@ -268,6 +268,6 @@ struct JournalFilesTests {
         #expect(File.read(path(1)) == bytes)
         unlink(directory + "/filler")
         #expect(files.perform(recording.transactions[3...].map(\.append)) == nil)
-        #expect(try open().index.last == gtid(12))
+        #expect(try open().index.lastPosition == gtid(12))
     }
 }

@@ -116,7 +116,7 @@ func withFileSizeLimit<T>(_ bytes: Int, _ body: () throws -> T) throws -> T {
 
 extension JournalFiles {
     /// Writes and syncs, as one step.
-    func perform(_ commands: [JournalCommand]) -> JournalProblem? { write(commands, failures: failures) ?? makeDurable() }
+    func perform(_ commands: [JournalCommand]) -> JournalProblem? { write(commands, failures: failureCount) ?? makeDurable() }
 }
 
 /// Transactions of several masters, made by hand.
@@ -124,8 +124,8 @@ enum Made {
     /// `node`'s in `epoch`: the first that a master writes, but with any sequence.
     static func transaction(_ epoch: UInt64, _ node: UInt32, _ sequence: UInt64) throws -> Recording.Transaction {
         let writer = NodeID(rawValue: node).flatMap { WriterID(epoch: Epoch(rawValue: epoch), node: $0) }
-        let gtid = try #require(writer.map { GTID(domain: 0, server: $0.server, sequence: sequence) })
-        return Recording.Transaction(gtid: gtid, bytes: try #require(EpochMarker.group(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32)))
+        let gtid = try #require(writer.map { GTID(domain: 0, server: $0.serverID, sequence: sequence) })
+        return Recording.Transaction(gtid: gtid, bytes: try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32)))
     }
 
     /// Three of node 1, two of node 2 in the second epoch, one of node 1 in the fourth, two of node 3 in the fifth.
@@ -155,7 +155,7 @@ enum Made {
 extension FormatDescription {
     /// The same event with another timestamp, as in the next binlog file.
     func atAnotherTime() throws -> FormatDescription {
-        var event = Array(served.dropLast(4))
+        var event = Array(bytesForNewReplica.dropLast(4))
         event[0] ^= 1
         let checksum = event.withUnsafeBytes { Digests.crc32(0, $0) }
         event += (0..<4).map { UInt8(truncatingIfNeeded: checksum >> (8 * $0)) }

@@ -43,7 +43,7 @@ struct JournalHistoryTests {
     @Test(arguments: [1 << 20, 320, 700])
     func `it grows with what is written, and is the same after a reopening`(_ segmentBytes: Int) throws {
         let files = try filled(segmentBytes: segmentBytes)
-        #expect(files.history.state == all && files.history.isComplete)
+        #expect(files.history.gtidState == all && files.history.isComplete)
         #expect(try open(segmentBytes: segmentBytes).history == files.history)
     }
 
@@ -51,7 +51,7 @@ struct JournalHistoryTests {
         let files = try open()
         let bytes = made[0].bytes + made[1].bytes
         #expect(files.perform([.format(format), .append(bytes + made[2].bytes[..<30], through: made[1].gtid, wholeBytes: bytes.count)]) == nil)
-        #expect(files.history.state == gtids("0-1-2"))
+        #expect(files.history.gtidState == gtids("0-1-2"))
         #expect(try open().history == files.history)
     }
 
@@ -64,7 +64,7 @@ struct JournalHistoryTests {
 
     @Test func `a head names the newest writers only, so that it can always be read`() throws {
         let files = try open()
-        let epochs = UInt64(JournalFiles.headWritersMax) + 1
+        let epochs = UInt64(JournalFiles.headerWritersMax) + 1
         let many = try (1...epochs).map { try Made.transaction($0, 1, $0) }
         #expect(files.perform([.format(format)] + many.map(\.append)) == nil)
         let other = try format.atAnotherTime()
@@ -72,8 +72,8 @@ struct JournalHistoryTests {
         let last = Position(many.last?.gtid)
         files.purge(upTo: last)
         let again = try open()
-        #expect(again.state.written == last)
-        #expect(again.history.state == many.dropFirst().map(\.gtid))
+        #expect(again.state.writtenPosition == last)
+        #expect(again.history.gtidState == many.dropFirst().map(\.gtid))
     }
 
     @Test func `what was purged is remembered, but no longer that it was all`() throws {
@@ -81,7 +81,7 @@ struct JournalHistoryTests {
         files.purge(upTo: Position(made[7].gtid))
         let again = try open()
         #expect(again.index.segments.count == 1)
-        #expect(again.history.state == all && !again.history.isComplete)
+        #expect(again.history.gtidState == all && !again.history.isComplete)
     }
 
     @Test func `a failed write takes it back`() throws {
@@ -89,27 +89,27 @@ struct JournalHistoryTests {
         #expect(files.perform([.format(format)] + made[..<3].map(\.append)) == nil)
         let size = files.index.totalBytes
         let problem = try withFileSizeLimit(size + made[3].bytes.count + 30) { files.perform(made[3...].map(\.append)) }
-        #expect(problem != nil && files.history.state == gtids("0-1-3"))
+        #expect(problem != nil && files.history.gtidState == gtids("0-1-3"))
         #expect(files.perform(made[3...].map(\.append)) == nil)
-        #expect(files.history.state == all)
+        #expect(files.history.gtidState == all)
     }
 
     @Test func `a head with the last transaction alone gives a shorter one`() throws {
         mkdir(directory, 0o700)
         let head = ArtificialEvent.gtidList(gtids("0-258-4"), serverID: 1, checksum: Digests.crc32)
-        File.write([0xfe, 0x62, 0x69, 0x6e] + format.served + head + made[4].bytes + made[5].bytes, to: directory + "/journal.000003")
+        File.write([0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + head + made[4].bytes + made[5].bytes, to: directory + "/journal.000003")
         let files = try open()
         #expect(files.history == LogHistory([.init(server: 258, last: 5), .init(server: 769, last: 6)], isComplete: false))
-        #expect(files.index.first == Position(made[3].gtid))
+        #expect(files.index.startsAfter == Position(made[3].gtid))
     }
 
     @Test func `of a head's list the highest is where the file begins, wherever it stands`() throws {
         mkdir(directory, 0o700)
         let head = ArtificialEvent.gtidList(gtids("0-258-5", "3-9-77", "0-1-3"), serverID: 1, checksum: Digests.crc32)
-        File.write([0xfe, 0x62, 0x69, 0x6e] + format.served + head, to: directory + "/journal.000001")
+        File.write([0xfe, 0x62, 0x69, 0x6e] + format.bytesForNewReplica + head, to: directory + "/journal.000001")
         let files = try open()
-        #expect(files.index.first == Position(GTID("0-258-5")) && files.state.written == Position(GTID("0-258-5")))
-        #expect(files.history.state == gtids("0-1-3", "0-258-5"))
+        #expect(files.index.startsAfter == Position(GTID("0-258-5")) && files.state.writtenPosition == Position(GTID("0-258-5")))
+        #expect(files.history.gtidState == gtids("0-1-3", "0-258-5"))
     }
 
     // MARK: The start of an empty journal
@@ -128,14 +128,14 @@ struct JournalHistoryTests {
         let start = history?.end ?? Position(GTID("0-258-5"))
         try filled(segmentBytes: 320).startOver(after: start, history: history)
         let files = try open()
-        #expect(files.state.written == start && files.state.durable == start && !files.state.isNew)
+        #expect(files.state.writtenPosition == start && files.state.durablePosition == start && !files.state.isNew)
         #expect(files.history == history ?? LogHistory(state: gtids("0-258-5")))
         #expect(files.index == .empty)
         let next = before == [] ? made[0] : made[5]
         #expect(files.perform([.format(format), next.append]) == nil)
         #expect(access(directory + "/start", F_OK) != 0)
         let again = try open()
-        #expect(again.history == files.history && again.index.first == start)
+        #expect(again.history == files.history && again.index.startsAfter == start)
     }
 
     @Test func `a history of another place is not used`() throws {
@@ -152,11 +152,11 @@ struct JournalHistoryTests {
         File.write(File.read(directory + "/journal.000001").dropLast(9), to: directory + "/journal.000001")
         File.write(Array("0-258-5\n".utf8), to: directory + "/start")
         let reopened = try open()
-        #expect(reopened.state.written == Position(made[4].gtid))
+        #expect(reopened.state.writtenPosition == Position(made[4].gtid))
         // The note counts for nothing beside a file.
         #expect(reopened.perform([.format(format)] + made[5...].map(\.append)) == nil)
         File.write(Array("0-258-5\n".utf8), to: directory + "/start")
-        #expect(try open().state.written == Position(made[7].gtid))
+        #expect(try open().state.writtenPosition == Position(made[7].gtid))
         #expect(access(directory + "/start", F_OK) != 0)
     }
 
@@ -165,6 +165,6 @@ struct JournalHistoryTests {
         File.write(Array("0-258\n".utf8), to: directory + "/start")
         let files = try open()
         #expect(files.findings.map(\.description) == ["\(directory)/start at byte 0: it is not a list of GTIDs"])
-        #expect(files.state.isNew && files.state.promise == .unknown)
+        #expect(files.state.isNew && files.state.acknowledgedLimit == .unknown)
     }
 }

@@ -34,17 +34,17 @@ struct JournalTests {
         let recording = recording
         let told = Told()
         try await onLoop { _ in
-            journal.grew = {
-                told.received.append(journal.received)
+            journal.onGrew = {
+                told.received.append(journal.durablePosition)
                 // Another reader of the files finds it there already.
                 guard let found = try? JournalFiles.open(directory: directory, segmentBytes: 320) else { return }
-                if found.1.last.map({ $0 < journal.received }) ?? true { told.early += 1 }
+                if found.1.lastPosition.map({ $0 < journal.durablePosition }) ?? true { told.early += 1 }
             }
             journal.add(.format(recording.format))
             for transaction in recording.transactions { journal.add(transaction.append) }
-            #expect(journal.received == .start && !journal.isSettled)
+            #expect(journal.durablePosition == .start && !journal.isIdle)
         }
-        try await until("the last transaction") { journal.received == Position(recording.transactions.last?.gtid) }
+        try await until("the last transaction") { journal.durablePosition == Position(recording.transactions.last?.gtid) }
         #expect(await told.early == 0)
         #expect(await told.received == told.received.sorted())
         #expect(await journal.pendingBytes == 0)
@@ -64,13 +64,13 @@ struct JournalTests {
         let recording = recording
         let told = Told()
         try await onLoop { _ in
-            journal.settled { told.settled += 1 }
+            journal.whenIdle { told.settled += 1 }
             #expect(told.settled == 1)
             journal.add(.format(recording.format))
             for transaction in recording.transactions { journal.add(transaction.append) }
-            journal.settled {
+            journal.whenIdle {
                 told.settled += 1
-                told.received.append(journal.written)
+                told.received.append(journal.writtenPosition)
             }
             #expect(told.settled == 1)
         }
@@ -83,13 +83,13 @@ struct JournalTests {
         let recording = recording
         let told = Told()
         try await onLoop { _ in
-            journal.grew = { if journal.received < journal.written { told.early += 1 } }
+            journal.onGrew = { if journal.durablePosition < journal.writtenPosition { told.early += 1 } }
             journal.add(.format(recording.format))
             journal.add(recording.transactions[0].append)
         }
-        try await until("the first") { journal.received == Position(recording.transactions[0].gtid) }
+        try await until("the first") { journal.durablePosition == Position(recording.transactions[0].gtid) }
         #expect(await told.early > 0)
-        #expect(await journal.written == journal.received)
+        #expect(await journal.writtenPosition == journal.durablePosition)
     }
 
     @Test func `after a failed write what came behind it is given up, and may be sent again`() async throws {
@@ -97,18 +97,18 @@ struct JournalTests {
         let recording = recording
         let told = Told()
         try await onLoop { _ in
-            journal.failed = { told.problems.append($0) }
+            journal.onWriteFailed = { told.problems.append($0) }
             // Events before any format have no file to go to.
             for transaction in recording.transactions { journal.add(transaction.append) }
         }
-        try await until("the failure") { !told.problems.isEmpty && journal.isSettled }
-        #expect(await journal.received == .start)
+        try await until("the failure") { !told.problems.isEmpty && journal.isIdle }
+        #expect(await journal.durablePosition == .start)
         #expect(await journal.pendingBytes == 0)
         try await onLoop { _ in
             journal.add(.format(recording.format))
             for transaction in recording.transactions { journal.add(transaction.append) }
         }
-        try await until("the last transaction") { journal.received == Position(recording.transactions.last?.gtid) }
+        try await until("the last transaction") { journal.durablePosition == Position(recording.transactions.last?.gtid) }
         #expect(await told.problems.count == 1)
     }
 
@@ -117,12 +117,12 @@ struct JournalTests {
         let journal = try await open(segmentBytes: 1 << 20)
         let (recording, last) = (recording, Position(transactions.last?.gtid))
         try await onLoop { _ in
-            journal.isAwaited = true
+            journal.syncsEveryBatch = true
             journal.add(.format(recording.format))
             for transaction in transactions { journal.add(transaction.append) }
         }
-        try await until("what came before") { journal.received == last && journal.isSettled }
-        try await onLoop { _ in for _ in 0..<SyncLatencyTracker.neededInARow { journal.pace.synced(in: 1) } }
+        try await until("what came before") { journal.durablePosition == last && journal.isIdle }
+        try await onLoop { _ in for _ in 0..<SyncLatencyTracker.fastSyncsRequired { journal.syncLatency.recordSync(in: 1) } }
         return journal
     }
 
@@ -131,10 +131,10 @@ struct JournalTests {
         let journal = try await awaited(transactions[..<1])
         let told = Told()
         try await onLoop { _ in
-            journal.becameDurable = { told.received.append(journal.received) }
+            journal.onBecameDurable = { told.received.append(journal.durablePosition) }
             for transaction in transactions[1...] { journal.add(transaction.append) }
             #expect(told.received.isEmpty)
-            journal.settled { told.settled += 1 }
+            journal.whenIdle { told.settled += 1 }
         }
         try await onLoop { _ in
             #expect(told.received == [Position(transactions.last?.gtid)] && told.settled == 1)
@@ -144,9 +144,9 @@ struct JournalTests {
     /// Whether what was added in a turn is written at its end. What the queue does is told later than this is asked.
     private func isDoneAtTurnEnd(_ journal: Journal, _ commands: [JournalCommand]) async throws -> Bool {
         try await answer { loop, done in
-            for _ in 0..<SyncLatencyTracker.neededInARow { journal.pace.synced(in: 1) }
+            for _ in 0..<SyncLatencyTracker.fastSyncsRequired { journal.syncLatency.recordSync(in: 1) }
             for command in commands { journal.add(command) }
-            LoopActor.post { done(journal.isSettled) }
+            LoopActor.post { done(journal.isIdle) }
         }
     }
 
@@ -157,23 +157,23 @@ struct JournalTests {
         let large = JournalCommand.append([UInt8](repeating: 0, count: 300 << 10), through: nil, wholeBytes: 0)
         #expect(try await !isDoneAtTurnEnd(journal, [large, .dropOpenGroup]))
         let small = try await open(folder.path + "/small")
-        try await onLoop { _ in small.isAwaited = true }
+        try await onLoop { _ in small.syncsEveryBatch = true }
         #expect(try await !isDoneAtTurnEnd(small, [.format(recording.format), transactions[0].append]))
-        try await until("the first") { small.received == Position(transactions[0].gtid) && small.isSettled }
+        try await until("the first") { small.durablePosition == Position(transactions[0].gtid) && small.isIdle }
         #expect(try await !isDoneAtTurnEnd(small, transactions[1...].map(\.append)))
-        try await until("the last") { small.received == Position(transactions.last?.gtid) && journal.isSettled }
+        try await until("the last") { small.durablePosition == Position(transactions.last?.gtid) && journal.isIdle }
     }
 
     @Test func `what is not synced says nothing of the disk`() async throws {
         let transactions = recording.transactions
         let journal = try await awaited(transactions[..<1])
         try await onLoop { _ in
-            journal.pace.synced(in: .max)
-            for _ in 0..<SyncLatencyTracker.neededInARow { journal.add(.append([0], through: nil, wholeBytes: 0)) }
+            journal.syncLatency.recordSync(in: .max)
+            for _ in 0..<SyncLatencyTracker.fastSyncsRequired { journal.add(.append([0], through: nil, wholeBytes: 0)) }
         }
-        try await until("the writes") { journal.isSettled }
+        try await until("the writes") { journal.isIdle }
         try await onLoop { _ in
-            #expect(journal.pace.inARow == 0)
+            #expect(journal.syncLatency.consecutiveFastSyncs == 0)
             journal.add(.dropOpenGroup)
         }
     }
@@ -185,29 +185,29 @@ struct JournalTests {
             first.add(.format(recording.format))
             for transaction in transactions.dropLast() { first.add(transaction.append) }
         }
-        try await until("all but one") { first.received == Position(transactions[6].gtid) && first.isSettled }
+        try await until("all but one") { first.durablePosition == Position(transactions[6].gtid) && first.isIdle }
         // Of many files, and with room in the last.
         let journal = try await open(segmentBytes: 1 << 20)
         let purged = Position(transactions[3].gtid)
         try await onLoop { _ in
-            journal.isAwaited = true
-            for _ in 0..<SyncLatencyTracker.neededInARow { journal.pace.synced(in: 1) }
+            journal.syncsEveryBatch = true
+            for _ in 0..<SyncLatencyTracker.fastSyncsRequired { journal.syncLatency.recordSync(in: 1) }
             journal.add(transactions[7].append)
             journal.purge(upTo: purged)
         }
-        try await until("both") { journal.index.first == purged && journal.isSettled }
-        #expect(await journal.received == Position(transactions.last?.gtid))
+        try await until("both") { journal.index.startsAfter == purged && journal.isIdle }
+        #expect(await journal.durablePosition == Position(transactions.last?.gtid))
     }
 
     @Test func `the loop waits for no disk that was slow once, until it was fast many times`() {
         var pace = SyncLatencyTracker()
         #expect(!pace.isFast)
-        for _ in 0..<SyncLatencyTracker.neededInARow { pace.synced(in: SyncLatencyTracker.fastNs) }
+        for _ in 0..<SyncLatencyTracker.fastSyncsRequired { pace.recordSync(in: SyncLatencyTracker.fastSyncNsMax) }
         #expect(pace.isFast)
-        pace.synced(in: SyncLatencyTracker.fastNs + 1)
-        for _ in 1..<SyncLatencyTracker.neededInARow { pace.synced(in: 1) }
+        pace.recordSync(in: SyncLatencyTracker.fastSyncNsMax + 1)
+        for _ in 1..<SyncLatencyTracker.fastSyncsRequired { pace.recordSync(in: 1) }
         #expect(!pace.isFast)
-        pace.synced(in: 1)
+        pace.recordSync(in: 1)
         #expect(pace.isFast)
     }
 
@@ -218,13 +218,13 @@ struct JournalTests {
             journal.add(.format(recording.format))
             for transaction in recording.transactions { journal.add(transaction.append) }
         }
-        try await until("the last transaction") { journal.received == Position(recording.transactions.last?.gtid) }
+        try await until("the last transaction") { journal.durablePosition == Position(recording.transactions.last?.gtid) }
         try await onLoop { _ in journal.purge(upTo: Position(recording.transactions[3].gtid)) }
-        try await until("the purge") { journal.index.first == Position(recording.transactions[3].gtid) }
+        try await until("the purge") { journal.index.startsAfter == Position(recording.transactions[3].gtid) }
         let position = Position(GTID(domain: 0, server: 9, sequence: 77))
         let problem: JournalProblem? = try await answer { _, done in journal.startOver(after: position) { done($0) } }
         #expect(problem == nil)
-        #expect(await journal.received == position)
+        #expect(await journal.durablePosition == position)
         #expect(await journal.index == .empty)
         #expect(try await open().index == .empty)
     }

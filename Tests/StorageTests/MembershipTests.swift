@@ -33,7 +33,7 @@ import Testing
             Issue.record("taken")
         } catch {
             #expect("\(error)".contains(path) && "\(error)".contains(explanation) && "\(error)".contains("Docs/Troubleshooting.md"), "\(error)")
-            #expect(!error.isSystem)
+            #expect(!error.isSystemError)
         }
     }
 
@@ -41,33 +41,33 @@ import Testing
         let directory = try TestDirectory()
         let forced = "stamp 2.4.forced\nm 1 h:1 voter\nb 2 h:2 learner\n"
         var membership = try Membership(path: try write(forced, in: directory), own: own)
-        #expect(membership.list.isForced && membership.text == forced)
+        #expect(membership.list.isFromForcedPromotion && membership.text == forced)
         let others = "stamp 2.4\nm 1 h:1 voter\nb 2 h:2 voter\n"
-        func offered(_ text: String, isFromMaster: Bool) -> Membership.ServerCapabilities {
-            membership.offered(text, to: own, isFromMaster: isFromMaster)
+        func offered(_ text: String, isFromMaster: Bool) -> Membership.OfferDecision {
+            membership.evaluateOffer(text, to: own, isFromMaster: isFromMaster)
         }
-        #expect(offered(others, isFromMaster: false) == .known)
+        #expect(offered(others, isFromMaster: false) == .ignored)
         let list = try #require(Membership.parse(others))
-        #expect(!list.isForced)
+        #expect(!list.isFromForcedPromotion)
         #expect(offered(others, isFromMaster: true) == .newer(list))
         try membership.install(list)
-        #expect(offered(forced, isFromMaster: true) == .known)
+        #expect(offered(forced, isFromMaster: true) == .ignored)
     }
 
     @Test func `another node's list is taken where it is newer and makes sense, and a wrong one is told of once`() throws {
         let directory = try TestDirectory()
         var membership = try Membership(path: try write("stamp 1.2\nm 1 h:1 voter\n", in: directory), own: own)
-        #expect(membership.offered("stamp 1.2\nm 1 h:9 voter\n", to: own) == .known)
-        guard case .newer(let list) = membership.offered("stamp 1.3\nm 1 h:1 voter\nb 2 h:2 learner\n", to: own) else {
+        #expect(membership.evaluateOffer("stamp 1.2\nm 1 h:9 voter\n", to: own) == .ignored)
+        guard case .newer(let list) = membership.evaluateOffer("stamp 1.3\nm 1 h:1 voter\nb 2 h:2 learner\n", to: own) else {
             Issue.record("not taken")
             return
         }
         try membership.install(list)
         #expect(try Membership(path: directory.path + "/members", own: own).list == list)
         let wrong = "stamp 1.4\nb 1 h:2 voter\n"
-        #expect(membership.offered(wrong, to: own) == .refused(.fault(.ownIDOfAnother(try #require(own.id), uuid: "b", address: "h:2"))))
-        #expect(membership.offered(wrong, to: own) == .known)
-        #expect(membership.offered("nonsense here\n", to: own) == .refused(.unreadable))
+        #expect(membership.evaluateOffer(wrong, to: own) == .refused(.fault(.ownIDOfAnother(try #require(own.id), uuid: "b", address: "h:2"))))
+        #expect(membership.evaluateOffer(wrong, to: own) == .ignored)
+        #expect(membership.evaluateOffer("nonsense here\n", to: own) == .refused(.unreadable))
         #expect(membership.list == list)
     }
 }

@@ -20,7 +20,7 @@ import Testing
     }
 
     @LoopActor private static func open(_ path: String) throws -> NodeDirectory.State {
-        try #require(try NodeDirectory.stored(in: path)).0
+        try #require(try NodeDirectory.readStoredState(in: path)).0
     }
 
     private static let state = """
@@ -44,7 +44,7 @@ import Testing
     @Test func `no damage of node.state is taken for a state`() async throws {
         let folder = try TestDirectory()
         let path = folder.path + "/node.state"
-        try TextFile.replaceChecked(path, with: Self.state)
+        try TextFile.replaceChecksummed(path, with: Self.state)
         let whole = File.read(path)
         try await onLoop { _ in
             let state = try Self.open(folder.path)
@@ -96,7 +96,7 @@ import Testing
         let folder = try TestDirectory()
         let path = folder.path + "/members"
         let own = NodeIdentity(id: NodeID(rawValue: 1), uuid: "m", isWitness: false)
-        try TextFile.replaceChecked(path, with: "stamp 1.2\nm 1 h:1 voter\nb 2 h:2 voter\nx 3 h:3 removed\n")
+        try TextFile.replaceChecksummed(path, with: "stamp 1.2\nm 1 h:1 voter\nb 2 h:2 voter\nx 3 h:3 removed\n")
         let whole = File.read(path)
         #expect(try Membership(path: path, own: own, isExpected: true).configuration.members.count == 2)
         for (what, bytes) in Self.damaged(whole) {

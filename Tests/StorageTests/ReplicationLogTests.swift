@@ -17,9 +17,9 @@ import Testing
                 positions.append(try await server.position())
             }
             let made = try await TestContext.make([1], on: server)
-            let (log, applied, all) = (made.context.replicationLog, made.context.applied, positions)
+            let (log, applied, all) = (made.context.replicationLog, made.context.appliedPosition, positions)
             let (delivered, failure) = (Held<[Position]>([]), Held<String?>(nil))
-            applied.advanced(to: all[1])
+            applied.recordPolledPosition(to: all[1])
             let reader = try await onLoop { _ in
                 log.committedTransactions(after: all[0], readerID: 900) { gtid, _, isLast in
                     if isLast { delivered.value.append(Position(gtid)) }
@@ -29,17 +29,17 @@ import Testing
                 }
             }
             try await until("the reader waits for the second transaction") { applied.hasWaiters }
-            #expect(delivered.value == [all[1]] && log.pinned == all[1])
+            #expect(delivered.value == [all[1]] && log.lowestPinnedPosition == all[1])
 
-            applied.advanced(to: all[2])
+            applied.recordPolledPosition(to: all[2])
             try await until("the reader waits for the third transaction") { delivered.value.count == 2 && applied.hasWaiters }
-            #expect(delivered.value == [all[1], all[2]] && log.pinned == all[2])
+            #expect(delivered.value == [all[1], all[2]] && log.lowestPinnedPosition == all[2])
 
             // After a change of master, another transaction may have that position.
-            applied.startOver()
-            applied.advanced(to: all[3])
+            applied.reset()
+            applied.recordPolledPosition(to: all[3])
             try await until("the reader fails") { failure.value != nil }
-            #expect(reader.position == all[2] && log.pinned == nil)
+            #expect(reader.position == all[2] && log.lowestPinnedPosition == nil)
             try await onLoop { _ in made.end() }
         }
     }
@@ -48,11 +48,11 @@ import Testing
         let made = try await TestContext.make([1])
         let (log, low, high) = (made.context.replicationLog, Position(GTID("0-1-5")), Position(GTID("0-1-9")))
         log.beginRetention { high }
-        let pin = log.pin { low }
-        #expect(log.pinned == low)
+        let pin = log.retainLog { low }
+        #expect(log.lowestPinnedPosition == low)
         pin.release()
-        #expect(log.pinned == high)
+        #expect(log.lowestPinnedPosition == high)
         log.beginRetention { low }
-        #expect(log.pinned == low)
+        #expect(log.lowestPinnedPosition == low)
     }
 }

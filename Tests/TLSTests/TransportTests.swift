@@ -16,14 +16,14 @@ import Testing
         private let room = UnsafeMutableRawBufferPointer.allocate(byteCount: 200_000, alignment: 1)
 
         convenience init(_ keys: [ClusterKey], _ accepted: [ClusterKey]) throws {
-            let asking = try TLSContext.toNodes(keys).transport()
+            let asking = try TLSContext.forOutgoingToNodes(keys).makeTransport()
             try self.init(
-                asking, try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), accepted).transport())
+                asking, try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))), accepted).makeTransport())
         }
 
         init(_ asking: any Transport, _ answering: any Transport) throws {
             (self.asking, self.answering) = (asking, answering)
-            try asking.begin(into: &toAnswering)
+            try asking.beginHandshake(into: &toAnswering)
         }
 
         deinit { room.deallocate() }
@@ -42,7 +42,7 @@ import Testing
             change(&bytes)
             // In pieces as the network likes them.
             for start in stride(from: 0, to: bytes.count, by: 1000) {
-                let opened = try bytes[start..<min(start + 1000, bytes.count)].withUnsafeBytes { try side.open($0, into: room, answering: &back) }
+                let opened = try bytes[start..<min(start + 1000, bytes.count)].withUnsafeBytes { try side.decrypt($0, into: room, answering: &back) }
                 heard += room[..<opened.count]
             }
             bytes = []
@@ -53,14 +53,14 @@ import Testing
         // The second is the one before it was changed.
         let pair = try Pair([Self.key], [Self.other, Self.key])
         try pair.talk()
-        #expect(pair.asking.isReady && pair.answering.isReady)
+        #expect(pair.asking.isHandshakeComplete && pair.answering.isHandshakeComplete)
         let words = [UInt8](repeating: 0x61, count: 100_000)
-        try pair.asking.seal(words, into: &pair.toAnswering)
+        try pair.asking.encrypt(words, into: &pair.toAnswering)
         #expect(!pair.toAnswering.contains(words.prefix(8)) && pair.toAnswering.count > words.count)
         #expect(pair.toAnswering.split(separator: 0x61).count > 300)
         try pair.talk()
         #expect(pair.heardByAnswering == words)
-        try pair.answering.seal(words, into: &pair.toAsking)
+        try pair.answering.encrypt(words, into: &pair.toAsking)
         try pair.talk()
         #expect(pair.heardByAsking == words)
     }
@@ -73,16 +73,16 @@ import Testing
     @Test func `a proxy that ends TLS and begins it again is a node to neither side`() throws {
         let towardsAsking = try Pair([Self.key], [])
         #expect(throws: TransportError("the other side does not know this cluster's secret")) { try towardsAsking.talk() }
-        let node = try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.make("node", .server(["localhost"]))), [Self.key])
-        let towardsAnswering = try Pair(TLSContext.toServer().transport(), node.transport())
+        let node = try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))), [Self.key])
+        let towardsAnswering = try Pair(TLSContext.forOutgoingToServer().makeTransport(), node.makeTransport())
         try towardsAnswering.talk()
-        #expect(towardsAnswering.answering.isReady && !towardsAnswering.answering.isNode)
+        #expect(towardsAnswering.answering.isHandshakeComplete && !towardsAnswering.answering.isPeerClusterNode)
     }
 
     @Test func `a changed byte is noticed`() throws {
         let pair = try Pair([Self.key], [Self.key])
         try pair.talk()
-        try pair.asking.seal([1, 2, 3], into: &pair.toAnswering)
+        try pair.asking.encrypt([1, 2, 3], into: &pair.toAnswering)
         #expect(throws: TransportError.self) { try pair.talk { if !$0.isEmpty { $0[$0.count - 5] ^= 1 } } }
         #expect(pair.heardByAnswering == [])
     }
@@ -95,7 +95,7 @@ import Testing
             isAskings.toggle()
         }
         let second = try Pair([Self.key], [Self.key])
-        try first.asking.seal([1, 2, 3], into: &recorded)
+        try first.asking.encrypt([1, 2, 3], into: &recorded)
         second.toAnswering = recorded
         #expect(throws: TransportError.self) { try second.talk() }
         #expect(second.heardByAnswering == [])
@@ -110,25 +110,25 @@ import Testing
 
     @Test func `a key that was offered and passed over makes no node of who then comes by something else`() throws {
         let context = try TLSContext.forIncoming(nil, [Self.key])
-        let transport = try #require(try context.transport() as? TLSTransport)
-        for (identity, isNode) in [(Self.key.identity, true), (Array("a ticket of its own".utf8), false)] {
+        let transport = try #require(try context.makeTransport() as? TLSTransport)
+        for (identity, isNode) in [(Self.key.pskIdentity, true), (Array("a ticket of its own".utf8), false)] {
             var session: OpaquePointer?
-            #expect(TLSTransport.findKey(transport.ssl, identity, identity.count, &session) == 1)
-            #expect(transport.isNode == isNode && (session != nil) == isNode)
+            #expect(TLSTransport.findPSKCallback(transport.ssl, identity, identity.count, &session) == 1)
+            #expect(transport.isPeerClusterNode == isNode && (session != nil) == isNode)
         }
     }
 
     @Test func `who vouches for itself gets in by the name that it has`() throws {
-        let own = try TLSIdentity.make("anna", .authority)
-        let names = try #require(try Certificate.all(in: own.certificates).first).names
+        let own = try TLSIdentity.generate("anna", .authority)
+        let names = try #require(try Certificate.parseAll(in: own.certificates).first).names
         #expect(names.subject == names.issuer)
         let tls = try DatabaseTLS(isTrustedByServer: true)
-        var server = ClientTLS(identity: tls.server)
-        server.authorities = tls.authorities
-        let answering = try TLSContext.forIncoming(server, []).transport()
+        var server = ClientTLS(identity: tls.serverIdentity)
+        server.caCertificates = tls.caCertificates
+        let answering = try TLSContext.forIncoming(server, []).makeTransport()
         let agreement = NegotiatedTLS(version: "TLSv1.3", cipher: "TLS_AES_256_GCM_SHA384", certificate: names)
         let pair = try Pair(tls.transport(like: agreement), answering)
         try pair.talk()
-        #expect(answering.agreement?.certificate == names && answering.agreement?.cipher == agreement.cipher)
+        #expect(answering.negotiatedTLS?.certificate == names && answering.negotiatedTLS?.cipher == agreement.cipher)
     }
 }

@@ -17,12 +17,12 @@ import Testing
         ])
 
     @Test(arguments: [
-        VerifyRequest.prepare, .nodes, .hold, .endSnapshot, .snapshot(atLeast: 7), .snapshotAt(8), .shape(name, atLeast: 9),
-        .names(database: nil, table: nil, after: nil), .names(database: "d", table: "t", after: TableName(database: "d", table: nil)),
-        .cut(name, range, row: 500), .sum(name, .all), .sum(name, range), .list(name, KeyRange(after: Key(["1", "61"])), rowsMax: 400),
-        .keep(KnownDifferences()), .keep(KnownDifferences([.init(.max, name), .init(.unnamed, TableName(database: "a\nb\t'", table: nil))])),
+        VerifyRequest.prepareSnapshot, .listNodes, .pauseApplying, .endSnapshot, .snapshot(atLeast: 7), .snapshotAt(8), .readSchema(name, atLeast: 9),
+        .listTables(database: nil, table: nil, after: nil), .listTables(database: "d", table: "t", after: TableName(database: "d", table: nil)),
+        .findBoundary(name, range, row: 500), .checksum(name, .all), .checksum(name, range), .listRows(name, KeyRange(after: Key(["1", "61"])), rowsMax: 400),
+        .storeDifferences(KnownDifferences()), .storeDifferences(KnownDifferences([.init(.max, name), .init(.unassigned, TableName(database: "a\nb\t'", table: nil))])),
     ])
-    func `a request is read as it was written`(request: VerifyRequest) { #expect(VerifyRequest(request.fields) == request) }
+    func `a request is read as it was written`(request: VerifyRequest) { #expect(VerifyRequest(request.wireFields) == request) }
 
     @Test(arguments: [
         [], ["drop"], ["hold", "x"], ["snapshot", "-1"], ["cut", "d", "t", "0", "0", "0"], ["sum", "d", "t", "1"], ["sum", "d", "t", "1", nil, "0"],
@@ -32,41 +32,41 @@ import Testing
 
     @Test func `a shape is read as it was written`() {
         let reply = VerifyReply(Self.shape, sequence: 12)
-        #expect(reply.shape == Self.shape)
-        #expect(reply.sequence == 12)
-        #expect(VerifyReply(nil, sequence: 3).shape == nil)
-        #expect(VerifyReply(nil, sequence: 3).sequence == 3)
+        #expect(reply.schema == Self.shape)
+        #expect(reply.appliedSequence == 12)
+        #expect(VerifyReply(nil, sequence: 3).schema == nil)
+        #expect(VerifyReply(nil, sequence: 3).appliedSequence == 3)
     }
 
-    @Test(arguments: [VerifyError.redefined("1412"), .passed, .behind("x"), .busy, .failed("y"), .lost("z")])
-    func `a problem is read as it was written`(problem: VerifyError) { #expect(VerifyError(problem.fields) == problem) }
+    @Test(arguments: [VerifyError.schemaChanged("1412"), .positionMissed, .catchUpTimedOut("x"), .busy, .failed("y"), .nodeLost("z")])
+    func `a problem is read as it was written`(problem: VerifyError) { #expect(VerifyError(problem.wireFields) == problem) }
 
     @Test func `statements name a range by its key`() throws {
         let sql = ChecksumSQL(Self.name, Self.shape)
         #expect(
-            try #require(sql.cut(Self.range, row: 500)) == """
+            try #require(sql.selectBoundaryKey(Self.range, row: 500)) == """
                 SELECT `id`,HEX(`s`) FROM `a``b`.`t` FORCE INDEX (`PRIMARY`) WHERE `id`>=1 AND \
                 (`id`>1 OR (`id`=1 AND `s`>_utf8mb4 X'6162' COLLATE utf8mb4_bin)) AND `id`<=2 AND \
                 (`id`<2 OR (`id`=2 AND `s`<=_utf8mb4 X'' COLLATE utf8mb4_bin)) ORDER BY `id`,`s` LIMIT 499,1
                 """)
         #expect(
-            try #require(sql.sum(.all)).contains(
+            try #require(sql.selectChecksum(.all)).contains(
                 "CONCAT_WS('|',COALESCE(CONCAT(LENGTH(`id`),':',`id`),'N'),COALESCE(CONCAT(LENGTH(CAST(`s` AS BINARY)),':',CAST(`s` AS BINARY)),'N'),"
             ))
     }
 
     @Test(arguments: [["1' OR '1", "61"], ["1", "6"], ["1", "6z"], ["1"], ["", "61"], ["1;", "61"]])
     func `a bound that is no key makes no statement`(parts: [String]) {
-        #expect(ChecksumSQL(Self.name, Self.shape).sum(KeyRange(after: Key(parts))) == nil)
+        #expect(ChecksumSQL(Self.name, Self.shape).selectChecksum(KeyRange(after: Key(parts))) == nil)
     }
 
     @Test func `definitions differ in words`() {
         let column = ColumnSchema(name: "id", type: "bigint")
         let other = TableSchema(kind: .table, definition: "x", columns: [column])
-        #expect(Self.shape.difference(other) == "column id bigint here, id int on the master")
-        #expect(other.difference(TableSchema(kind: .table, definition: "x", columns: [])) == "column id bigint is missing here")
+        #expect(Self.shape.describeDifference(other) == "column id bigint here, id int on the master")
+        #expect(other.describeDifference(TableSchema(kind: .table, definition: "x", columns: [])) == "column id bigint is missing here")
         #expect(
-            TableSchema(kind: .table, definition: "a\n  KEY b\n)").difference(TableSchema(kind: .table, definition: "a\n  KEY c\n)"))
+            TableSchema(kind: .table, definition: "a\n  KEY b\n)").describeDifference(TableSchema(kind: .table, definition: "a\n  KEY c\n)"))
                 == "its definition differs: KEY c here, KEY b on the master")
     }
 

@@ -2,9 +2,9 @@ import Telemetry
 import Testing
 
 @Suite struct CountingTests {
-    private func run(_ microseconds: Int) -> StatementRun {
-        var run = StatementRun()
-        run.microseconds = microseconds
+    private func run(_ microseconds: Int) -> StatementMeasurement {
+        var run = StatementMeasurement()
+        run.durationUs = microseconds
         return run
     }
 
@@ -19,9 +19,9 @@ import Testing
     }
 
     @Test func `a bucket holds all up to its bound`() {
-        var (durations, out) = (LatencyHistogram(), Exposition())
+        var (durations, out) = (LatencyHistogram(), PrometheusWriter())
         for time in [2500, 2501, 2_000_000_000] { durations.add(microseconds: time) }
-        out.histograms("t", "Times.", [("", durations)])
+        out.writeHistograms("t", "Times.", [("", durations)])
         for line in [#"{le="0.001"} 0"#, #"{le="0.0025"} 1"#, #"{le="100"} 2"#, #"{le="+Inf"} 3"#, "_sum 2000.005001", "_count 3"] {
             #expect(out.text.contains(line + "\n"))
         }
@@ -34,7 +34,7 @@ import Testing
             table.add(run(1000), shape: 5000 + shape % 3) { "heavy" }
         }
         let rows = table.rows(most: .max)
-        #expect(rows.count <= DigestTable.countMax && rows[0].last == "heavy" && rows[0][1] == "3000")
+        #expect(rows.count <= DigestTable.digestsMax && rows[0].last == "heavy" && rows[0][1] == "3000")
         table.add(table)
         #expect(table.rows(most: 1)[0][1] == "6000")
     }
@@ -43,7 +43,7 @@ import Testing
         var (timeline, all) = (Timeline(), StatementCounters())
         for step in 1...2000 {
             all.add(run(step < 2000 ? 5000 : 100))
-            timeline.add(all, sequence: UInt64(step * 3), lagMs: nil, nowMs: step * 2000, wallMs: step)
+            timeline.addSample(all, sequence: UInt64(step * 3), lagMs: nil, nowMs: step * 2000, wallMs: step)
         }
         #expect(timeline.rows(afterMs: 0).count == 1800)
         #expect(timeline.rows(afterMs: 1999) == [["2000", "2000", "1", "3", "100", nil]])

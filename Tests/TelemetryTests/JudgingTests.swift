@@ -15,7 +15,7 @@ import Testing
                 lastSeenMs: state == "silent" ? 1001 : 0)
         }
         let configuration = Configuration(stamp: Configuration.unknown.stamp, members: members)
-        return Redundancy(nodes, heardWithinMs: 1000).tolerated(in: configuration, copies: copies, inSync: inSync)
+        return Redundancy(nodes, heardWithinMs: 1000).failuresTolerated(in: configuration, copies: copies, inSync: inSync)
     }
 
     @Test func `what a cluster tolerates goes by votes, copies and heirs`() {
@@ -33,7 +33,7 @@ import Testing
         (node.role, node.isServing, node.lagMs) = (.slave, true, 1500)
         #expect(["1.5s", "1499ms", "1GB"].map { Probe.replica.passes(node, lag: LagLimit($0)) } == [true, false, false])
         #expect(["16kB", "10", "", "-1", "1e3", "99999999999TB"].map { LagLimit($0) } == [.bytes(16384), .bytes(10), nil, nil, nil, nil])
-        #expect(NodeReport(rows: node.rows) == node)
+        #expect(NodeReport(rows: node.wireRows) == node)
     }
 
     @Test func `what was taken back is told with the change that cost it, however many came after`() {
@@ -41,28 +41,28 @@ import Testing
             Incident(time: "\(time)", node: "1", what: what, details: details.merging(["summary": "told \(time)"]) { $1 })
         }
         let all = [
-            incident(1, Incident.switchover, ["epoch": "2"]), incident(2, Incident.failover, ["epoch": "4"]),
-            incident(3, Incident.switchover, ["epoch": "5"]), incident(4, Incident.takenBack, ["epoch": "5", "last": "0-257-9"]),
+            incident(1, Incident.switchoverEvent, ["epoch": "2"]), incident(2, Incident.failoverEvent, ["epoch": "4"]),
+            incident(3, Incident.switchoverEvent, ["epoch": "5"]), incident(4, Incident.logTruncatedEvent, ["epoch": "5", "last": "0-257-9"]),
         ]
-        let summaries = String(decoding: Incident.history(all).bytes, as: UTF8.self).matches(of: /"summary":"([^"]*)"/).map { String($0.1) }
+        let summaries = String(decoding: Incident.historyJSON(all).encodedBytes, as: UTF8.self).matches(of: /"summary":"([^"]*)"/).map { String($0.1) }
         #expect(summaries == ["told 1", "told 2; told 4", "told 3", "told 4"])
     }
 
     @Test func `the time without writes begins when the master was lost`() {
         var silent = FailoverTimer(timeoutMs: 1000)
-        #expect(silent.change(nowMs: 0) == nil)
-        silent.heard(.max, nowMs: 100)
+        #expect(silent.masterChange(nowMs: 0) == nil)
+        silent.recordContact(.max, nowMs: 100)
         var (killed, asked, unfit) = (silent, silent, silent)
-        silent.gone(.max, nowMs: 1500)
-        killed.gone(.max, nowMs: 250)
-        asked.handedOver(waitedMs: 20, trouble: nil, nowMs: 150)
-        asked.heard(.max, nowMs: 160)
-        unfit.handedOver(waitedMs: 5000, trouble: "it hangs", nowMs: 150)
-        let changes = [silent, killed, asked, unfit].compactMap { $0.change(nowMs: 2000) }
-        #expect(changes.map(\.withoutWritesMs) == [1900, 1750, 1870, 6850])
+        silent.recordDisconnect(.max, nowMs: 1500)
+        killed.recordDisconnect(.max, nowMs: 250)
+        asked.recordHandover(waitedMs: 20, trouble: nil, nowMs: 150)
+        asked.recordContact(.max, nowMs: 160)
+        unfit.recordHandover(waitedMs: 5000, trouble: "it hangs", nowMs: 150)
+        let changes = [silent, killed, asked, unfit].compactMap { $0.masterChange(nowMs: 2000) }
+        #expect(changes.map(\.writeOutageMs) == [1900, 1750, 1870, 6850])
         #expect(changes.map(\.isPlanned) == [false, false, true, false])
         // Nothing came of it, and it is lost later.
-        asked.heard(.max, nowMs: 9000)
-        #expect(asked.change(nowMs: 9900)?.isPlanned == false)
+        asked.recordContact(.max, nowMs: 9000)
+        #expect(asked.masterChange(nowMs: 9900)?.isPlanned == false)
     }
 }

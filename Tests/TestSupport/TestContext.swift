@@ -28,7 +28,7 @@ import NodeLogging
         settings.id = NodeID(rawValue: 1)
         if let server {
             settings.database.mode = .external
-            settings.database.socket = server.socket
+            settings.database.socketPath = server.socket
             settings.database.user = TestServer.account.user
             settings.database.password = Secret(bytes: Array(TestServer.account.password.utf8))
         }
@@ -53,14 +53,14 @@ import NodeLogging
         _ = try await answer("the database") { (loop, done: @escaping @LoopActor (Bool) -> Void) in
             let database = try DatabaseServer(loop, kept, directory: context.directory.path, log: log) { if case .up = $0 { done(true) } }
             context.database.server = database
-            database.start(DatabaseServer.ServerStart(role: .master, serverID: 1))
+            database.start(DatabaseServer.StartParameters(role: .master, serverID: 1))
         }
-        context.database.control.use(context.administrator)
+        context.database.control.setTarget(context.adminTarget)
         return made
     }
 
     package func end() {
-        context.database.control.use(nil)
+        context.database.control.setTarget(nil)
         context.database.server?.stop()
     }
 }

@@ -52,7 +52,7 @@ package final class TestServer: Sendable {
 
     private static func options(_ path: String, _ role: Role, _ id: UInt32, _ extra: [ServerSetting]) -> PrivateServerOptions {
         var options = PrivateServerOptions(directory: path, serverID: id, role: role)
-        options.extra = [ServerSetting(name: "innodb-buffer-pool-size", value: "32M")] + extra
+        options.operatorSettings = [ServerSetting(name: "innodb-buffer-pool-size", value: "32M")] + extra
         options.accounts = [
             ServerAccount(name: account.user, password: account.password, privileges: ["ALL ON *.*"]),
             ServerAccount(name: reader.user, password: reader.password, privileges: ["SELECT ON *.*"]),
@@ -110,7 +110,7 @@ package final class TestServer: Sendable {
 
     /// The last transaction in its binlog.
     package func position() async throws -> Position {
-        guard let position = Position(list: try await sql("SELECT @@GLOBAL.gtid_binlog_pos").first ?? "") else {
+        guard let position = Position(list: try await sql("SELECT @@GLOBAL.gtid_binlog_pos").firstField ?? "") else {
             throw Failure(explanation: "no position")
         }
         return position

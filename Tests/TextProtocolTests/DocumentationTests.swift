@@ -8,14 +8,14 @@ import TextProtocol
     @Test func `every error code is in the documentation, and no other`() throws {
         #expect(
             try table(headed: "| code | SQLSTATE | meaning |", in: "TextProtocol.md")
-                == ProtocolErrorCode.allCases.map { "| `\($0.rawValue)` | `\($0.state)` | \($0.meaning) |" })
+                == ProtocolErrorCode.allCases.map { "| `\($0.rawValue)` | `\($0.sqlState)` | \($0.manualDescription) |" })
     }
 
     @Test func `every command is in the documentation, with its help text`() throws {
         let rows = try table(headed: "| command | description | reply |", in: "Commands.md")
         #expect(rows.count == CommandHelp.all.count)
         for (row, command) in zip(rows, CommandHelp.all) {
-            #expect(row.hasPrefix("| `\(command.usage.replacing("|", with: "\\|"))` | \(command.what) | "))
+            #expect(row.hasPrefix("| `\(command.usage.replacing("|", with: "\\|"))` | \(command.summary) | "))
         }
     }
 
@@ -25,7 +25,7 @@ import TextProtocol
     }
 
     @Test func `a SQLSTATE has five characters`() {
-        #expect(ProtocolErrorCode.allCases.allSatisfy { $0.state.utf8.count == 5 })
+        #expect(ProtocolErrorCode.allCases.allSatisfy { $0.sqlState.utf8.count == 5 })
     }
 }
 

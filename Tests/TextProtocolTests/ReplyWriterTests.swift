@@ -7,45 +7,45 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
 @Suite struct ReplyWriterTests {
     @Test func `a statement's reply is one line of fields`() {
         let fields = ResultEnd(affected: 1, insertID: .max, warnings: 12, position: position)
-        #expect(written { $0.ok(fields, into: &$1) } == "OK affected=1 insert_id=18446744073709551615 warnings=12 gtid=0-1-42\n")
+        #expect(written { $0.writeOK(fields, into: &$1) } == "OK affected=1 insert_id=18446744073709551615 warnings=12 gtid=0-1-42\n")
         #expect(
-            written(.json) { $0.ok(fields, into: &$1) }
+            written(.json) { $0.writeOK(fields, into: &$1) }
                 == #"{"ok":{"affected":1,"insert_id":18446744073709551615,"warnings":12,"gtid":"0-1-42"}}"# + "\n")
     }
 
     @Test func `a position that is not known is left out`() {
-        #expect(written { $0.ok(ResultEnd(), into: &$1) } == "OK affected=0 insert_id=0 warnings=0\n")
-        #expect(written(.json) { $0.ok(ResultEnd(), into: &$1) } == #"{"ok":{"affected":0,"insert_id":0,"warnings":0}}"# + "\n")
+        #expect(written { $0.writeOK(ResultEnd(), into: &$1) } == "OK affected=0 insert_id=0 warnings=0\n")
+        #expect(written(.json) { $0.writeOK(ResultEnd(), into: &$1) } == #"{"ok":{"affected":0,"insert_id":0,"warnings":0}}"# + "\n")
     }
 
     @Test func `commands are answered as the protocol says`() throws {
         let node = try #require(NodeID(rawValue: 2))
         let master = NodeAddress(host: "127.0.0.1", port: 7001)
-        #expect(written { $0.ok(.pong(node: node, role: "slave"), into: &$1) } == "OK pong node=2 role=slave\n")
+        #expect(written { $0.writeOK(.pong(node: node, role: "slave"), into: &$1) } == "OK pong node=2 role=slave\n")
         #expect(
-            written { $0.ok(.role("slave", node: node, epoch: .first, master: master), into: &$1) }
+            written { $0.writeOK(.role("slave", node: node, epoch: .first, master: master), into: &$1) }
                 == "OK node=2 role=slave epoch=1 master=127.0.0.1:7001\n")
-        #expect(written { $0.ok(.role("slave", node: node, epoch: .first, master: nil), into: &$1) } == "OK node=2 role=slave epoch=1 master=-\n")
-        #expect(written(.json) { $0.ok(.pong(node: node, role: "slave"), into: &$1) } == #"{"ok":{"pong":true,"node":2,"role":"slave"}}"# + "\n")
-        #expect(written { $0.ok(.format(.json), into: &$1) } == "OK format=json\n")
-        #expect(written { $0.ok([ReplyField](), into: &$1) } == "OK\n")
-        #expect(written(.json) { $0.ok([ReplyField](), into: &$1) } == #"{"ok":{}}"# + "\n")
+        #expect(written { $0.writeOK(.role("slave", node: node, epoch: .first, master: nil), into: &$1) } == "OK node=2 role=slave epoch=1 master=-\n")
+        #expect(written(.json) { $0.writeOK(.pong(node: node, role: "slave"), into: &$1) } == #"{"ok":{"pong":true,"node":2,"role":"slave"}}"# + "\n")
+        #expect(written { $0.writeOK(.format(.json), into: &$1) } == "OK format=json\n")
+        #expect(written { $0.writeOK([ReplyField](), into: &$1) } == "OK\n")
+        #expect(written(.json) { $0.writeOK([ReplyField](), into: &$1) } == #"{"ok":{}}"# + "\n")
     }
 
     @Test func `a value never holds a blank and is never empty`() {
-        #expect(written { $0.ok([.text("a", "x y\nz"), .text("b", "")], into: &$1) } == "OK a=x_y_z b=-\n")
+        #expect(written { $0.writeOK([.text("a", "x y\nz"), .text("b", "")], into: &$1) } == "OK a=x_y_z b=-\n")
     }
 
     @Test func `an error is one line whatever its message holds`() {
         let own = ReplyError(number: 1146, state: "42S02", message: bytes("Table 'a\r\nb\u{7F}\"' doesn't exist"))
-        #expect(written { $0.error(own, into: &$1) } == "ERR 1146 42S02 Table 'a  b \"' doesn't exist\n")
+        #expect(written { $0.writeError(own, into: &$1) } == "ERR 1146 42S02 Table 'a  b \"' doesn't exist\n")
         #expect(
-            written(.json) { $0.error(own, into: &$1) }
+            written(.json) { $0.writeError(own, into: &$1) }
                 == #"{"error":{"code":1146,"state":"42S02","message":"Table 'a  b \"' doesn't exist"}}"# + "\n")
         let node = ReplyError(.dropRefused, "a slave may not run DROP; send it to the master at 127.0.0.1:7001")
         #expect(
-            written { $0.error(node, into: &$1) } == "ERR DROP-REFUSED 42000 a slave may not run DROP; send it to the master at 127.0.0.1:7001\n")
-        #expect(written(.json) { $0.error(node, into: &$1) }.hasPrefix(#"{"error":{"code":"DROP-REFUSED","state":"42000","message":"a slave"#))
+            written { $0.writeError(node, into: &$1) } == "ERR DROP-REFUSED 42000 a slave may not run DROP; send it to the master at 127.0.0.1:7001\n")
+        #expect(written(.json) { $0.writeError(node, into: &$1) }.hasPrefix(#"{"error":{"code":"DROP-REFUSED","state":"42000","message":"a slave"#))
     }
 
     @Test(arguments: ReplyFormat.allCases) func `a value that comes in parts is written as the whole one is`(format: ReplyFormat) {
@@ -56,16 +56,16 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         ]
         let columns = values.map { Column(name: bytes("c"), type: $0.0) }
         let whole = written(format) { writer, out in
-            var rows = writer.rows(columns, into: &out)
+            var rows = writer.beginRows(columns, into: &out)
             rows.write(values.map(\.1), into: &out)
         }
         for longest in [1, 2, 3, 5, 100] {
             let inParts = written(format) { writer, out in
-                var rows = writer.rows(columns, into: &out)
+                var rows = writer.beginRows(columns, into: &out)
                 rows.beginRow(into: &out)
                 for (_, value) in values {
                     rows.beginField(into: &out)
-                    for piece in dice.pieces(of: value, longest: longest) { piece.withUnsafeBytes { rows.part($0, into: &out) } }
+                    for piece in dice.pieces(of: value, longest: longest) { piece.withUnsafeBytes { rows.appendFieldChunk($0, into: &out) } }
                     rows.endField(into: &out)
                 }
                 rows.endRow(into: &out)
@@ -88,7 +88,7 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
     @Test func `what would break a row is escaped`() {
         let value: [UInt8] = [0x61, 0x09, 0x0A, 0x0D, 0, 0x5C, 0x62, 0xFF]
         var out: [UInt8] = []
-        var rows = ReplyWriter().rows([Column("a")], into: &out)
+        var rows = ReplyWriter().beginRows([Column("a")], into: &out)
         out = []
         rows.write([value], into: &out)
         #expect(out == bytes(#"a\t\n\r\0\\b"#) + [0xFF, 0x0A])
@@ -100,9 +100,9 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
     @Test func `an error in the middle of a result set ends it`() {
         var out: [UInt8] = []
         for format in ReplyFormat.allCases {
-            var rows = ReplyWriter(format: format).rows([Column("a")], into: &out)
+            var rows = ReplyWriter(format: format).beginRows([Column("a")], into: &out)
             rows.write([bytes("x")], into: &out)
-            rows.failed(ReplyError(.connectionLost, "gone"), into: &out)
+            rows.endWithError(ReplyError(.connectionLost, "gone"), into: &out)
         }
         #expect(
             text(out) == "ROWS a\nx\n\\. ERR CONNECTION-LOST 08007 gone\n" + #"{"columns":[{"name":"a","type":"varchar"}],"rows":[["x"]],"#
@@ -161,7 +161,7 @@ private func written(_ format: ReplyFormat = .tsv, _ write: (ReplyWriter, inout 
 
 private func result(_ columns: [Column], _ rows: [[[UInt8]?]], _ format: ReplyFormat = .tsv) -> String {
     written(format) { writer, out in
-        var set = writer.rows(columns, into: &out)
+        var set = writer.beginRows(columns, into: &out)
         for row in rows { set.write(row, into: &out) }
         set.end(warnings: 3, gtid: position, into: &out)
     }
@@ -169,7 +169,7 @@ private func result(_ columns: [Column], _ rows: [[[UInt8]?]], _ format: ReplyFo
 
 private func jsonValue(_ value: [UInt8], _ type: ColumnType) -> String {
     var out: [UInt8] = []
-    var rows = ReplyWriter(format: .json).rows([Column(name: [], type: type)], into: &out)
+    var rows = ReplyWriter(format: .json).beginRows([Column(name: [], type: type)], into: &out)
     out = []
     rows.write([value], into: &out)
     return text(Array(out.dropFirst().dropLast()))

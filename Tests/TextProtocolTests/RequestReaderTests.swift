@@ -22,7 +22,7 @@ import TextProtocol
             var reader = RequestReader(lineBytesMax: 100)
             bytes(first + begun).withUnsafeBytes { reader.append($0) }
             while reader.next() != nil {}
-            let isDropped = reader.dropUnfinished()
+            let isDropped = reader.discardPartialRequest()
             #expect(isDropped)
             #expect(reader.unreadBytes <= 1)
             var read: [Request] = []
@@ -31,7 +31,7 @@ import TextProtocol
                 while let request = reader.next() { read.append(request) }
             }
             #expect(read == [.sql(bytes("SELECT 2"))])
-            let isLeft = reader.dropUnfinished()
+            let isLeft = reader.discardPartialRequest()
             #expect(!isLeft)
         }
     }
@@ -188,7 +188,7 @@ import TextProtocol
         #expect(reader.next() == nil)
         #expect(reader.drainRemainingBytes() == bytes(".ping\n") + [1, 0x0A])
         #expect(reader.drainRemainingBytes() == [])
-        #expect(reader.ended() == nil)
+        #expect(reader.finishInput() == nil)
     }
 
     @Test func `however the bytes are cut, the requests are the same`() {
@@ -233,7 +233,7 @@ private func requests(pieces: [[UInt8]], limit: Int) -> [Request] {
         reader.append(piece)
         while let request = reader.next() { all.append(request) }
     }
-    if let last = reader.ended() { all.append(last) }
+    if let last = reader.finishInput() { all.append(last) }
     return all
 }
 

@@ -16,7 +16,7 @@ import TextProtocol
                 piece.withUnsafeBytes { reader.append($0) }
                 while let event = try reader.next() { events.append(event) }
             }
-            #expect(reader.isAtBoundary)
+            #expect(reader.isBetweenReplies)
             #expect(events.map(Seen.init) == script.flatMap(\.expected))
         }
     }
@@ -36,7 +36,7 @@ import TextProtocol
             for piece in dice.pieces(of: Array(replies.joined()), longest: 900) {
                 var rest = piece[...]
                 while !rest.isEmpty {
-                    let (count, reply) = rest.withUnsafeBytes { framer.take($0) }
+                    let (count, reply) = rest.withUnsafeBytes { framer.scan($0) }
                     current += rest.prefix(count)
                     rest = rest.dropFirst(count)
                     guard let reply else { continue }
@@ -69,7 +69,7 @@ import TextProtocol
         bytes("HTTP/1.1 400 Bad Request\n").withUnsafeBytes { reader.append($0) }
         #expect(throws: ReplyReadError.unintelligible(bytes("HTTP/1.1 400 Bad Request"))) { try reader.next() }
         var framer = ReplyFramer()
-        let (_, reply) = bytes("HTTP/1.1 400 Bad Request\n").withUnsafeBytes { framer.take($0) }
+        let (_, reply) = bytes("HTTP/1.1 400 Bad Request\n").withUnsafeBytes { framer.scan($0) }
         #expect(reply == .unintelligible)
     }
 }
@@ -107,18 +107,18 @@ private enum Reply {
     func write(_ format: ReplyFormat, into out: inout [UInt8]) {
         let writer = ReplyWriter(format: format)
         switch self {
-        case .ok(let fields): writer.ok(fields, into: &out)
-        case .error(let error): writer.error(error, into: &out)
+        case .ok(let fields): writer.writeOK(fields, into: &out)
+        case .error(let error): writer.writeError(error, into: &out)
         case .rows(let columns, let rows, let failed):
-            var set = writer.rows(columns, into: &out)
+            var set = writer.beginRows(columns, into: &out)
             for row in rows { set.write(row, into: &out) }
-            if let failed { set.failed(failed, into: &out) } else { set.end(warnings: 0, gtid: Self.gtid, into: &out) }
+            if let failed { set.endWithError(failed, into: &out) } else { set.end(warnings: 0, gtid: Self.gtid, into: &out) }
         }
     }
 
     var expected: [Seen] {
         switch self {
-        case .ok(let fields): [.ok(affected: String(fields.affected), gtid: fields.position?.description)]
+        case .ok(let fields): [.ok(affected: String(fields.affectedRows), gtid: fields.position?.description)]
         case .error(let error): [.error(code: error.word, message: text(error.message))]
         case .rows(let columns, let rows, let failed):
             [.columns(columns.map { text(Array($0.name)) })] + rows.map { .row($0) }

@@ -7,44 +7,44 @@ import Replication
 /// load.
 ///
 /// Batching pays off because each broadcast wakes every slave's node and database. It delays no commit on the master.
-@LoopActor package final class CommitIndexBroadcaster: TurnEndWork {
+@LoopActor package final class CommitIndexBroadcaster: IterationEndWork {
     /// At this transaction rate or above, one message covers all commits within `batchingDelayMs`.
-    private static let gathersFromPerSecond = 1000
-    private static let gatherMs = 4
+    private static let batchingCommitsPerSecond = 1000
+    private static let batchingDelayMs = 4
 
     private let loop: EventLoop
-    private let tell: @LoopActor () -> Void
-    private var rate = EventRate()
-    private var before: CommitLimit?
-    private var timer: TimerID?
-    private var isAtTurnEnd = false
+    private let broadcast: @LoopActor () -> Void
+    private var commitRate = EventRate()
+    private var previousCommitLimit: CommitLimit?
+    private var batchTimer: TimerID?
+    private var isScheduledAtTurnEnd = false
 
     package init(_ loop: EventLoop, tell: @escaping @LoopActor () -> Void) {
         self.loop = loop
-        self.tell = tell
+        self.broadcast = tell
     }
 
-    package func moved(to commitment: CommitLimit) {
-        defer { before = commitment }
+    package func commitLimitMoved(to commitment: CommitLimit) {
+        defer { previousCommitLimit = commitment }
         // The slaves must learn of the limit before they receive any transaction that has to wait for it.
-        if case .upTo = commitment, before == .all { return turnEnded() }
-        guard case .upTo(let position) = commitment, case .upTo(let last)? = before else { return broadcastAtTurnEnd() }
-        if last < position { rate.count(Int(min(position.sequence - last.sequence, 1 << 32)), nowMs: EventLoop.nowMs()) }
-        guard rate.perSecond >= Self.gathersFromPerSecond else { return broadcastAtTurnEnd() }
-        guard timer == nil, !isAtTurnEnd else { return }
-        timer = loop.after(milliseconds: Self.gatherMs) { [weak self] in self?.turnEnded() }
+        if case .upTo = commitment, previousCommitLimit == .all { return loopIterationEnded() }
+        guard case .upTo(let position) = commitment, case .upTo(let last)? = previousCommitLimit else { return broadcastAtTurnEnd() }
+        if last < position { commitRate.record(Int(min(position.sequence - last.sequence, 1 << 32)), nowMs: EventLoop.nowMs()) }
+        guard commitRate.perSecond >= Self.batchingCommitsPerSecond else { return broadcastAtTurnEnd() }
+        guard batchTimer == nil, !isScheduledAtTurnEnd else { return }
+        batchTimer = loop.after(milliseconds: Self.batchingDelayMs) { [weak self] in self?.loopIterationEnded() }
     }
 
     private func broadcastAtTurnEnd() {
-        guard !isAtTurnEnd else { return }
-        isAtTurnEnd = true
-        loop.atTurnEnd(self)
+        guard !isScheduledAtTurnEnd else { return }
+        isScheduledAtTurnEnd = true
+        loop.runAtIterationEnd(self)
     }
 
-    package func turnEnded() {
-        isAtTurnEnd = false
-        loop.cancel(timer)
-        timer = nil
-        tell()
+    package func loopIterationEnded() {
+        isScheduledAtTurnEnd = false
+        loop.cancel(batchTimer)
+        batchTimer = nil
+        broadcast()
     }
 }

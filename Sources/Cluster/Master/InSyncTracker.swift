@@ -13,33 +13,33 @@ import PeerTransport
 @LoopActor package final class InSyncTracker {
     private unowned let master: MasterRole
     /// Nil if there is no witness, or until commits are certain to wait for all data nodes.
-    private var machine: InSyncSet?
-    private var isAsking = false
+    private var inSyncSet: InSyncSet?
+    private var isAwaitingWitness = false
     private var isReadingPosition = false
     /// The loop time at which each data node with a matching log was last heard from.
-    private var keptUpMs: [NodeID: Int] = [:]
+    private var lastHeardMs: [NodeID: Int] = [:]
 
     package init(_ master: MasterRole) { self.master = master }
 
-    private var host: any MasterDelegate { master.host }
+    private var delegate: any MasterDelegate { master.delegate }
 
     private var context: NodeContext { master.context }
     private var configuration: Configuration { master.membershipDriver.configuration }
 
     /// The nodes that must all hold a write. Nil if there is no witness, in which case `replication.acks` sets the number.
-    package var counted: [NodeID]? { machine?.counted ?? (configuration.witness == nil ? nil : configuration.holders) }
+    package var requiredNodes: [NodeID]? { inSyncSet?.requiredNodes ?? (configuration.witness == nil ? nil : configuration.dataVoters) }
 
     /// Whether the witness is connected, so that an unreachable node will soon leave the in-sync set and stop blocking writes.
-    var mayShrink: Bool {
-        guard machine != nil, let witness = configuration.witness else { return false }
-        return master.slaves.contains { $0.member?.id == witness && $0.isMatched }
+    var canDropUnreachableNodes: Bool {
+        guard inSyncSet != nil, let witness = configuration.witness else { return false }
+        return master.slaves.contains { $0.member?.id == witness && $0.hasMatchingLog }
     }
 
     /// The in-sync set as `.status` shows it.
-    package var explanation: String {
-        guard let counted else { return "-" }
-        let list = counted.map { "\($0)" }.joined(separator: ",")
-        guard let pending = machine?.pending else { return list }
+    package var inSyncDescription: String {
+        guard let requiredNodes else { return "-" }
+        let list = requiredNodes.map { "\($0)" }.joined(separator: ",")
+        guard let pending = inSyncSet?.pendingRecord else { return list }
         return "\(list), the witness is to record \(pending.members.map { "\($0)" }.joined(separator: ","))"
     }
 
@@ -48,85 +48,85 @@ import PeerTransport
     /// Starts tracking after an election. Nothing commits in the new epoch until all required nodes have `marker`, its first log entry.
     package func begin(marker: GTID) {
         guard configuration.witness != nil else { return }
-        machine = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), configuration: configuration)
+        inSyncSet = InSyncSet(own: context.id, epoch: master.epoch, begun: Position(marker), configuration: configuration)
     }
 
     /// Starts tracking when a witness joins a serving master. Earlier commits may not have waited for any node, so they must first reach
     /// the whole in-sync set.
     private func beginWhenCommitsWait() {
-        guard let witness = configuration.witness, master.role == .master, master.gate.isHolding, !isReadingPosition else { return }
+        guard let witness = configuration.witness, master.statementRole == .master, master.commitGate.isGatingCommits, !isReadingPosition else { return }
         // A witness that has not stored the member list could not vote.
-        guard master.membershipDriver.installedBy.contains(witness) else { return }
+        guard master.membershipDriver.nodesWithCurrentList.contains(witness) else { return }
         isReadingPosition = true
         context.database.readPositions { [weak self] result in
             guard let self else { return }
             self.isReadingPosition = false
-            guard self.isLeading, self.machine == nil, self.configuration.witness != nil, self.master.gate.isHolding,
-                let end = try? result.get().binlog
+            guard self.isLeading, self.inSyncSet == nil, self.configuration.witness != nil, self.master.commitGate.isGatingCommits,
+                let end = try? result.get().binlogEnd
             else { return }
-            self.machine = InSyncSet(own: self.context.id, epoch: self.master.epoch, begun: end, configuration: self.configuration)
-            self.review()
+            self.inSyncSet = InSyncSet(own: self.context.id, epoch: self.master.epoch, begun: end, configuration: self.configuration)
+            self.updateInSyncSet()
         }
     }
 
     /// Called when the member list has changed or more nodes have stored it.
     func membersChanged() {
-        guard machine != nil, configuration.witness == nil else { return }
-        machine?.witnessLeft()
-        guard machine?.mayEnd(installedBy: master.membershipDriver.installedBy) ?? false else { return }
-        machine = nil
-        master.membershipDriver.oldListsCannotElect()
+        guard inSyncSet != nil, configuration.witness == nil else { return }
+        inSyncSet?.witnessRemoved()
+        guard inSyncSet?.canBeDropped(installedBy: master.membershipDriver.nodesWithCurrentList) ?? false else { return }
+        inSyncSet = nil
+        master.membershipDriver.markOldListsUnableToElect()
         master.configureGate()
     }
 
-    private var isLeading: Bool { host.isLeading(as: master) }
+    private var isLeading: Bool { delegate.isLeading(as: master) }
 
     // MARK: Counting
 
     /// Updates the in-sync set. Called at each heartbeat and whenever more of the leader's log is durable.
-    func review() {
-        guard machine != nil else { return beginWhenCommitsWait() }
-        perform(machine?.foundInSync(keepingUp(), quorum: master.gate.tracker, listHolders: master.membershipDriver.installedBy) ?? [])
+    func updateInSyncSet() {
+        guard inSyncSet != nil else { return beginWhenCommitsWait() }
+        perform(inSyncSet?.proposeMembers(responsiveNodes(), quorum: master.commitGate.quorumTracker, listHolders: master.membershipDriver.nodesWithCurrentList) ?? [])
         // Resend the request, in case it was not answered.
-        ask()
+        sendRecordToWitness()
     }
 
-    private func keepingUp() -> Set<NodeID> {
-        let (now, grace) = (EventLoop.nowMs(), host.elections.electionTimeoutMs)
-        for slave in master.slaves where slave.isMatched {
-            if let id = slave.member?.id { keptUpMs[id] = now - slave.lastSeenMs(nowMs: now) }
+    private func responsiveNodes() -> Set<NodeID> {
+        let (now, grace) = (EventLoop.nowMs(), delegate.elections.electionTimeoutMs)
+        for slave in master.slaves where slave.hasMatchingLog {
+            if let id = slave.member?.id { lastHeardMs[id] = now - slave.lastSeenMs(nowMs: now) }
         }
-        return Set(keptUpMs.filter { now - $0.value <= grace }.keys).union([context.id])
+        return Set(lastHeardMs.filter { now - $0.value <= grace }.keys).union([context.id])
     }
 
     private func perform(_ actions: [InSyncSet.Action]) {
         for action in actions {
             switch action {
-            case .count: master.configureGate()
-            case .record(let record):
+            case .requireCopiesOn: master.configureGate()
+            case .storeOnWitness(let record):
                 context.log.notice("asking the witness to record the in-sync set", ["nodes": record.members.map { "\($0)" }.joined(separator: ",")])
-                ask()
+                sendRecordToWitness()
             }
         }
     }
 
-    private func ask() {
-        guard !isAsking, let pending = machine?.pending, let witness = configuration.witness else { return }
-        isAsking = true
-        host.elections.ask(witness, .record(pending)) { [weak self] replies in
+    private func sendRecordToWitness() {
+        guard !isAwaitingWitness, let pending = inSyncSet?.pendingRecord, let witness = configuration.witness else { return }
+        isAwaitingWitness = true
+        delegate.elections.sendRequest(witness, .storeInSyncRecord(pending)) { [weak self] replies in
             guard let self else { return }
-            self.isAsking = false
-            if let replies, self.isLeading { self.answered(replies) }
+            self.isAwaitingWitness = false
+            if let replies, self.isLeading { self.handleWitnessReplies(replies) }
         }
     }
 
-    private func answered(_ replies: [ElectionReply]) {
-        if let epoch = replies.epoch, epoch > master.epoch { return host.elections.saw(epoch) }
-        guard let kept = replies.record else { return }
-        if machine?.pending == kept {
-            perform(machine?.recorded(kept) ?? [])
+    private func handleWitnessReplies(_ replies: [ElectionReply]) {
+        if let epoch = replies.epoch, epoch > master.epoch { return delegate.elections.observeEpoch(epoch) }
+        guard let kept = replies.inSyncRecord else { return }
+        if inSyncSet?.pendingRecord == kept {
+            perform(inSyncSet?.recorded(kept) ?? [])
         } else {
-            perform(machine?.outnumbered(by: kept) ?? [])
+            perform(inSyncSet?.renumberPendingRecord(by: kept) ?? [])
         }
     }
 }

@@ -9,7 +9,7 @@ import Replication
     private let channel: Channel
     private var window: FlowControlWindow
     /// The frames that are not fully sent yet. The producer pauses while this queue is not empty.
-    private var waiting: Deque<PendingEventsFrame> = []
+    private var unsentFrames: Deque<PendingEventsFrame> = []
     private var isSending = false
 
     package init(_ context: NodeContext, _ channel: Channel) {
@@ -19,36 +19,36 @@ import Replication
     }
 
     /// Whether the producer must stop writing until the slave acknowledges more bytes.
-    package var isFull: Bool { !waiting.isEmpty }
+    package var isFull: Bool { !unsentFrames.isEmpty }
 
     package func write(_ frame: [UInt8]) {
         let next = PendingEventsFrame(frame)
-        guard !next.isSent else { return }
-        waiting.append(next)
-        send()
+        guard !next.isFullySent else { return }
+        unsentFrames.append(next)
+        sendWithinWindow()
     }
 
-    private func send() {
+    private func sendWithinWindow() {
         // A write can re-enter this function if the kernel accepts all the bytes at once.
         guard !isSending else { return }
         isSending = true
         defer { isSending = false }
-        while let next = waiting.first, channel.isOpen, !channel.isFull {
-            let bytes = next.nextBytes(upTo: window.pieceBytes)
-            guard window.admits(bytes) else { return }
+        while let next = unsentFrames.first, channel.isOpen, !channel.isOutputFull {
+            let bytes = next.nextFrameBytes(upTo: window.pieceBytesMax)
+            guard window.hasRoom(bytes) else { return }
             window.sent(bytes, nowMs: EventLoop.nowMs())
-            channel.write { waiting[0].takeNext(bytes, into: &$0) }
-            if waiting[0].isSent { waiting.removeFirst() }
+            channel.write { unsentFrames[0].appendNextFrame(bytes, into: &$0) }
+            if unsentFrames[0].isFullySent { unsentFrames.removeFirst() }
         }
     }
 
     /// Records the total bytes that the slave has consumed. Returns false if that total is impossible.
-    package func taken(_ total: UInt64) -> Bool { window.taken(upTo: total, nowMs: EventLoop.nowMs()) }
+    package func recordConsumedBytes(_ total: UInt64) -> Bool { window.taken(upTo: total, nowMs: EventLoop.nowMs()) }
 
     /// Sends the queued frames if there is room. Returns true if this emptied the queue, so that the producer may continue.
-    package func goOn() -> Bool {
+    package func resumeSending() -> Bool {
         guard isFull, !isSending else { return false }
-        send()
+        sendWithinWindow()
         return !isFull
     }
 }

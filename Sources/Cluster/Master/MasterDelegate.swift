@@ -12,7 +12,7 @@ package import SystemIO
     var elections: ElectionDriver { get }
     var snapshots: SnapshotServer { get }
     /// Limits the links whose peer has not authenticated yet.
-    var unauthenticated: PreAuthConnectionLimiter { get }
+    var preAuthLimiter: PreAuthConnectionLimiter { get }
     /// The store for the outcomes of transactions with IDs.
     var transactionIDs: any TransactionIDKeeper { get }
     /// The reason client statements cannot run now, or nil if they can.
@@ -29,11 +29,11 @@ package import SystemIO
     /// Called when the database has been opened for writes.
     func becameMaster()
     /// Called when the master cannot store its member list. It must not lead without one.
-    func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem)
+    func failedToLead(_ master: MasterRole, _ problem: MembershipDriver.Problem)
     /// Stores a member list that this master created.
-    func keep(_ list: MemberList) throws(SystemError)
+    func storeMemberList(_ list: MemberList) throws(SystemError)
     /// Ends the sessions that the given slave forwarded for its clients.
-    func slaveFellSilent(_ id: NodeID)
+    func closeForwardedSessions(_ id: NodeID)
     /// Replicates the MEMORY tables again, because a slave's database restarted and its copies are empty.
     func replicateMemoryTables()
     /// Checks whether this node's database is healthy enough for the node to remain master.

@@ -6,26 +6,26 @@ import Replication
 
 extension MasterRole {
     /// The most up-to-date voter among the slaves that report a healthy state.
-    package var bestCandidate: Member? {
+    package var bestFailoverCandidate: Member? {
         // During a takeover, exclude slaves that lack part of this node's log: their campaign would depose this node but could not win.
-        let least = takeover.map { Position($0.marker) } ?? .start
-        let able = slaves.filter { $0.isMatched && $0.ack.state.isReplicating && $0.ack.received >= least }
+        let least = takeover.map { Position($0.epochMarker) } ?? .start
+        let able = slaves.filter { $0.hasMatchingLog && $0.lastAck.state.isReplicating && $0.lastAck.received >= least }
         let members = able.compactMap { slave in
-            slave.member.flatMap { membershipDriver.configuration.member($0.id) }.flatMap { $0.kind == .voter ? ($0, slave.ack) : nil }
+            slave.member.flatMap { membershipDriver.configuration.member($0.id) }.flatMap { $0.kind == .voter ? ($0, slave.lastAck) : nil }
         }
         return members.max { ($0.1.received, $0.1.applied) < ($1.1.received, $1.1.applied) }?.0
     }
 
     /// Returns the reason the database of slave `id` cannot apply the log, or nil if the slave reported no failure.
-    package func applyTrouble(of id: NodeID) -> String? { slaves.first { $0.member?.id == id }?.applyTrouble }
+    package func applyFailureReason(of id: NodeID) -> String? { slaves.first { $0.member?.id == id }?.applyFailureReason }
 
-    func applyTroubleHint(_ id: NodeID) -> String {
-        applyTrouble(of: id).map { " (\($0); its .status shows the remedy)" } ?? ""
+    func applyFailureHint(_ id: NodeID) -> String {
+        applyFailureReason(of: id).map { " (\($0); its .status shows the remedy)" } ?? ""
     }
 
     /// Returns the switchover target: the node `id`, or the most up-to-date slave if `id` is nil.
     package func successor(_ id: NodeID?) throws(ReplyError) -> Member {
-        let able = slaves.filter { $0.isMatched && membershipDriver.configuration.member($0.member?.id ?? context.id)?.kind == .voter }
+        let able = slaves.filter { $0.hasMatchingLog && membershipDriver.configuration.member($0.member?.id ?? context.id)?.kind == .voter }
         if id == context.id { throw ReplyError(.badRequest, "node \(context.id) is master already") }
         if let id {
             guard let found = membershipDriver.configuration.member(id), id != context.id else {
@@ -34,19 +34,19 @@ extension MasterRole {
             guard found.kind == .voter, able.contains(where: { $0.member?.id == id }) else {
                 throw ReplyError(.notReady, "node \(id) can't be master now: it must vote and be streaming; .nodes shows its state")
             }
-            if let trouble = applyTrouble(of: id) { throw Self.unfit(id, trouble) }
+            if let trouble = applyFailureReason(of: id) { throw Self.applyFailedError(id, trouble) }
             return found
         }
-        let stuck = able.first { $0.applyTrouble != nil }
-        let best = able.filter { $0.applyTrouble == nil }.max { ($0.ack.received, $0.ack.applied) < ($1.ack.received, $1.ack.applied) }
+        let stuck = able.first { $0.applyFailureReason != nil }
+        let best = able.filter { $0.applyFailureReason == nil }.max { ($0.lastAck.received, $0.lastAck.applied) < ($1.lastAck.received, $1.lastAck.applied) }
         guard let best = best?.member.flatMap({ membershipDriver.configuration.member($0.id) }) else {
-            let why = stuck.flatMap { slave in slave.applyTrouble.map { "; node \(slave.member?.id ?? context.id) is apply-failed: \($0)" } } ?? ""
+            let why = stuck.flatMap { slave in slave.applyFailureReason.map { "; node \(slave.member?.id ?? context.id) is apply-failed: \($0)" } } ?? ""
             throw ReplyError(.notReady, "no slave could be master now: none votes, is streaming and can apply\(why)")
         }
         return best
     }
 
-    package static func unfit(_ id: NodeID, _ trouble: String) -> ReplyError {
+    package static func applyFailedError(_ id: NodeID, _ trouble: String) -> ReplyError {
         ReplyError(
             .notReady,
             "node \(id) can't be master now, since it is apply-failed: \(trouble). Its .status shows the remedy; "
@@ -55,8 +55,8 @@ extension MasterRole {
     }
 
     /// Whether slave `id` has the whole log on disk and has applied it.
-    package func hasEverything(_ id: NodeID) -> Bool {
-        guard let slave = slaves.first(where: { $0.member?.id == id }), slave.isMatched, isAllKnown else { return false }
-        return slave.ack.received >= logEnd && slave.ack.applied >= logEnd
+    package func isFullyCaughtUp(_ id: NodeID) -> Bool {
+        guard let slave = slaves.first(where: { $0.member?.id == id }), slave.hasMatchingLog, hasNoPendingCommits else { return false }
+        return slave.lastAck.received >= logEnd && slave.lastAck.applied >= logEnd
     }
 }

@@ -11,19 +11,19 @@ package import SystemIO
 
 /// The master's side of membership: performs the actions of `MemberChanges` and distributes the member list.
 @LoopActor package final class MembershipDriver {
-    private unowned let host: any MasterDelegate
-    private var context: NodeContext { host.context }
-    private unowned let gate: CommitGate
+    private unowned let delegate: any MasterDelegate
+    private var context: NodeContext { delegate.context }
+    private unowned let commitGate: CommitGate
     /// Nil until this master has stored its own list, which includes itself. No node is admitted before that.
-    private var changes: MemberChanges? { didSet { notifyIfSettled() } }
+    private var memberChanges: MemberChanges? { didSet { notifyIfListCommitted() } }
     /// The callbacks that wait for the list to be committed.
-    private var waiting: [UInt64: @LoopActor (Bool) -> Void] = [:]
-    private var lastWaiting: UInt64 = 0
-    private var lastRefusal: String?
+    private var commitWaiters: [UInt64: @LoopActor (Bool) -> Void] = [:]
+    private var lastWaiterNumber: UInt64 = 0
+    private var lastPromotionRefusal: String?
     package let beganMs = EventLoop.nowMs()
     /// Returns the nodes that currently follow this master.
-    package var present: @LoopActor () -> Set<NodeID> = { [] }
-    package var changed: (@LoopActor () -> Void)?
+    package var connectedNodes: @LoopActor () -> Set<NodeID> = { [] }
+    package var onListChanged: (@LoopActor () -> Void)?
 
     /// The reason a membership change was not made.
     package enum Problem: Error {
@@ -34,49 +34,49 @@ package import SystemIO
     }
 
     package init(_ host: any MasterDelegate, _ gate: CommitGate) {
-        self.host = host
-        self.gate = gate
+        self.delegate = host
+        self.commitGate = gate
     }
 
     package var configuration: Configuration { context.membership.configuration }
-    package var others: [Member] { configuration.members.filter { $0.id != context.id } }
+    package var otherMembers: [Member] { configuration.members.filter { $0.id != context.id } }
     /// Whether this master has stored its own member list and can admit nodes.
-    var hasBegun: Bool { changes != nil }
+    var hasBegun: Bool { memberChanges != nil }
     /// The nodes known to have the current list on disk.
-    package var installedBy: Set<NodeID> { changes?.installedBy ?? [] }
+    package var nodesWithCurrentList: Set<NodeID> { memberChanges?.installedBy ?? [] }
 
     /// Takes over the member list as the new leader, and stores it before returning. `marker` is the epoch's first log entry, or `.start`.
     package func begin(marker: Position) throws(Problem) {
-        guard let address = NodeAddress(context.address) else { throw .refused(.unwritable) }
+        guard let address = NodeAddress(context.advertisedAddress) else { throw .refused(.unwritable) }
         let own = Member(id: context.id, uuid: context.directory.state.uuid, address: address, kind: .voter)
-        let (begun, actions) = MemberChanges.begun(
-            own: own, epoch: host.elections.epoch, list: context.membership.list, rules: context.electionRules, marker: marker,
+        let (begun, actions) = MemberChanges.start(
+            own: own, epoch: delegate.elections.epoch, list: context.membership.list, rules: context.electionRules, marker: marker,
             othersMayElect: context.directory.state.othersMayElect)
         try perform(actions, begun)
     }
 
-    package func end() { changes = nil }
+    package func stopAdmitting() { memberChanges = nil }
 
     // MARK: Waiting for commit
 
     /// Calls `done` with true once enough nodes store the list that any future leader has it, or with false after `replication.ackTimeoutMs`.
-    func whenSettled(_ done: @escaping @LoopActor (Bool) -> Void) {
-        lastWaiting += 1
-        let number = lastWaiting
-        waiting[number] = done
-        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in self?.waiting.removeValue(forKey: number)?(false)
+    func whenListCommitted(_ done: @escaping @LoopActor (Bool) -> Void) {
+        lastWaiterNumber += 1
+        let number = lastWaiterNumber
+        commitWaiters[number] = done
+        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in self?.commitWaiters.removeValue(forKey: number)?(false)
         }
-        notifyIfSettled()
+        notifyIfListCommitted()
     }
 
-    private func notifyIfSettled() {
-        guard !waiting.isEmpty, changes?.isSettled ?? true else { return }
-        let all = waiting
-        waiting = [:]
-        for done in all.values { done(changes != nil) }
+    private func notifyIfListCommitted() {
+        guard !commitWaiters.isEmpty, memberChanges?.isListCommitted ?? true else { return }
+        let all = commitWaiters
+        commitWaiters = [:]
+        for done in all.values { done(memberChanges != nil) }
     }
 
-    package static func unsettled(_ id: NodeID) -> ReplyError {
+    package static func uncommittedRemovalError(_ id: NodeID) -> ReplyError {
         ReplyError(
             .notReady,
             "node \(id) is off this master's list, but too few nodes have that on disk yet, so the next master may still have it: "
@@ -86,19 +86,19 @@ package import SystemIO
 
     // MARK: Changing
 
-    private var facts: MemberChanges.Facts {
-        MemberChanges.Facts(rules: context.electionRules, quorum: gate.tracker, logEnd: gate.ownDurable, present: present())
+    private var currentFacts: MemberChanges.ClusterView {
+        MemberChanges.ClusterView(rules: context.electionRules, quorum: commitGate.quorumTracker, logEnd: commitGate.localDurablePosition, present: connectedNodes())
     }
 
     /// Makes a membership change and stores it. If storing fails, the change is not made.
-    private func change<Value>(
-        _ make: (inout MemberChanges, MemberChanges.Facts) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
+    private func applyChange<Value>(
+        _ make: (inout MemberChanges, MemberChanges.ClusterView) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
     ) throws(Problem) -> Value {
-        guard var next = changes else { throw .notLeading }
-        try perform(next.reviewed(facts), next)
+        guard var next = memberChanges else { throw .notLeading }
+        try perform(next.reviewElectionRules(currentFacts), next)
         let value: Value
         let actions: [MemberChanges.Action]
-        do throws(MembershipRefusal) { (value, actions) = try make(&next, facts) } catch { throw .refused(error) }
+        do throws(MembershipRefusal) { (value, actions) = try make(&next, currentFacts) } catch { throw .refused(error) }
         try perform(actions, next)
         return value
     }
@@ -106,20 +106,20 @@ package import SystemIO
     /// Admits a node under its previous ID, its requested ID or the next free one. The ID is durable on return.
     package func admit(_ hello: Frame.Hello) throws(Problem) -> Member {
         let applicant = JoinRequest(uuid: hello.uuid, wanted: NodeID(rawValue: hello.id), address: hello.address, isWitness: hello.isWitness)
-        let member = try change { changes, facts throws(MembershipRefusal) in try changes.admit(applicant, facts) }
-        guard changes?.maySendID(to: applicant) ?? false else { throw .refused(.notYet(.notInstalled)) }
+        let member = try applyChange { changes, facts throws(MembershipRefusal) in try changes.admit(applicant, facts) }
+        guard memberChanges?.maySendID(to: applicant) ?? false else { throw .refused(.notYet(.notInstalled)) }
         return member
     }
 
     package func remove(_ id: NodeID) throws(ReplyError) -> Member {
         do throws(Problem) {
-            let gone = try change { changes, facts throws(MembershipRefusal) in try changes.remove(id, facts) }
-            host.slaveFellSilent(id)
+            let gone = try applyChange { changes, facts throws(MembershipRefusal) in try changes.remove(id, facts) }
+            delegate.closeForwardedSessions(id)
             return gone
         } catch .refused(.tooFewLeft(let away)) {
-            throw ReplyError(.notReady, "node \(id) can't be removed: \(MembershipRefusal.tooFewLeft(away: away).why)")
-        } catch .refused(.notYet(.witnessCounts)) {
-            throw ReplyError(.notReady, "node \(id) can't be removed: \(Reconfiguration.Refusal.witnessCounts.explanation)")
+            throw ReplyError(.notReady, "node \(id) can't be removed: \(MembershipRefusal.tooFewLeft(away: away).shortReason)")
+        } catch .refused(.notYet(.blockedByWitness)) {
+            throw ReplyError(.notReady, "node \(id) can't be removed: \(Reconfiguration.Refusal.blockedByWitness.explanation)")
         } catch .refused(.unknownNode) {
             throw ReplyError(.unknownNode, "no node \(id) that could be removed; .nodes lists the slaves")
         } catch {
@@ -128,86 +128,86 @@ package import SystemIO
     }
 
     /// Promotes a learner to a voter if it has caught up (`keepsUp`).
-    package func promote(_ id: NodeID, keepsUp: Bool) {
+    package func promoteLearner(_ id: NodeID, keepsUp: Bool) {
         guard keepsUp, let member = configuration.member(id), member.kind == .learner else { return }
         do throws(Problem) {
             // Try twice, because the first call may only adjust the commit quorum and leave the node a learner.
             for _ in 0..<2 where configuration.member(id)?.kind == .learner {
-                try change { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
+                try applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.promote(id, facts)) }
             }
-            lastRefusal = nil
-            context.log.record(
-                "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(configuration.holders.count)"])
+            lastPromotionRefusal = nil
+            context.log.logAndAudit(
+                "a node votes from now on", ["node": "\(id)", "address": "\(member.address)", "voters": "\(configuration.dataVoters.count)"])
         } catch {
             // The promotion is retried at the node's next progress report.
             let why = error.explanation
-            if why != lastRefusal { context.log.info("a node can't vote yet", ["node": "\(id)", "why": why]) }
-            lastRefusal = why
+            if why != lastPromotionRefusal { context.log.info("a node can't vote yet", ["node": "\(id)", "why": why]) }
+            lastPromotionRefusal = why
         }
     }
 
     /// Performs the actions and adopts the state `next`. If the list cannot be stored, the state is unchanged.
     private func perform(_ actions: [MemberChanges.Action], _ next: MemberChanges) throws(Problem) {
-        if next.othersMayElect { try store { () throws(SystemError) in try context.directory.keep(othersMayElect: true) } }
-        for case .install(let list) in actions { try store { () throws(SystemError) in try host.keep(list) } }
-        if !next.othersMayElect { try store { () throws(SystemError) in try context.directory.keep(othersMayElect: false) } }
+        if next.othersMayElect { try storeOrResign { () throws(SystemError) in try context.directory.store(othersMayElect: true) } }
+        for case .install(let list) in actions { try storeOrResign { () throws(SystemError) in try delegate.storeMemberList(list) } }
+        if !next.othersMayElect { try storeOrResign { () throws(SystemError) in try context.directory.store(othersMayElect: false) } }
         // Update the state before the callbacks read it.
-        changes = next
+        memberChanges = next
         for action in actions {
             switch action {
             case .install: continue
-            case .spread: changed?()
-            case .count(let voters, let copies): gate.configure(voters: voters, copies: copies)
+            case .distributeList: onListChanged?()
+            case .requireCopies(let voters, let copies): commitGate.configure(voters: voters, copies: copies)
             }
         }
     }
 
-    private func store(_ keep: () throws(SystemError) -> Void) throws(Problem) {
+    private func storeOrResign(_ keep: () throws(SystemError) -> Void) throws(Problem) {
         do throws(SystemError) { try keep() } catch {
             context.log.error("the list of members could not be stored", ["error": "\(error)"])
             // Resign, because another node may be able to store the list.
             if context.hasAutomaticFailover {
-                end()
-                host.elections.resign(.stopping)
+                stopAdmitting()
+                delegate.elections.resign(.stopping)
             }
             throw .notStored(error)
         }
     }
 
     /// The number of nodes that must hold a write in a cluster without a witness.
-    package var copies: Int { changes?.copies(context.electionRules) ?? context.electionRules.copies(max(1, configuration.holders.count)) }
+    package var requiredCopies: Int { memberChanges?.requiredCopies(context.electionRules) ?? context.electionRules.requiredCopies(max(1, configuration.dataVoters.count)) }
 
     /// Records that no node can win an election under an earlier member list.
-    func oldListsCannotElect() {
-        changes?.oldListsCannotElect()
-        do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch {
+    func markOldListsUnableToElect() {
+        memberChanges?.oldListsCannotElect()
+        do throws(Problem) { try applyChange { _, _ throws(MembershipRefusal) in ((), []) } } catch {
             context.log.warning(
                 "could not store that older member lists can no longer elect a master; retrying at the next change", ["why": error.explanation])
         }
     }
 
     /// Records that a node has stored the list with this stamp. Returns true if the quorum must be reconfigured as a result.
-    package func installed(by id: NodeID, _ stamp: String) -> Bool {
-        guard let stamp = ConfigurationStamp(text: stamp), let before = changes?.othersMayElect else { return false }
-        changes?.installed(by: id, stamp)
+    package func recordListInstalled(by id: NodeID, _ stamp: String) -> Bool {
+        guard let stamp = ConfigurationStamp(text: stamp), let before = memberChanges?.othersMayElect else { return false }
+        memberChanges?.recordInstallation(by: id, stamp)
         // Once node `id` has the new list, the older lists may be unable to elect another master. An empty change re-evaluates that.
         guard before, !context.hasAutomaticFailover else { return false }
-        do throws(Problem) { try change { _, _ throws(MembershipRefusal) in ((), []) } } catch { return false }
-        return changes?.othersMayElect == false
+        do throws(Problem) { try applyChange { _, _ throws(MembershipRefusal) in ((), []) } } catch { return false }
+        return memberChanges?.othersMayElect == false
     }
 }
 
 extension MembershipDriver.Problem {
     package var explanation: String {
         switch self {
-        case .refused(let refusal): refusal.why
+        case .refused(let refusal): refusal.shortReason
         case .notLeading: "this node is not master yet, or is no longer master"
         case .notStored(let error): "the list of members could not be stored: \(error)"
         }
     }
 
     /// Returns the refusal to send to the joining node.
-    package func told(to hello: Frame.Hello) -> LinkRefusal {
+    package func linkRefusal(to hello: Frame.Hello) -> LinkRefusal {
         switch self {
         case .refused(let refusal) where refusal.isRemoval: LinkRefusal(.removed, refusal.explanation(isWitness: hello.isWitness))
         case .refused(let refusal): LinkRefusal(refusal.isTemporary ? .notYet : .idTaken, refusal.explanation(isWitness: hello.isWitness))

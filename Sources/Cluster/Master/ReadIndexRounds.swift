@@ -5,7 +5,7 @@ import NodeCore
 
 /// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read arrived. Concurrent
 /// reads share one heartbeat.
-@LoopActor package final class ReadIndexRounds: TurnEndWork {
+@LoopActor package final class ReadIndexRounds: IterationEndWork {
     private struct Waiter {
         /// The acknowledged position when the read arrived.
         let position: Position
@@ -17,17 +17,17 @@ import NodeCore
 
     private let loop: EventLoop
     private let timeoutMs: @LoopActor () -> Int
-    private var isAsked = false
+    private var isHeartbeatScheduled = false
     private var waiters = ReadIndex<Waiter>()
     /// The number of the last heartbeat sent.
-    package var round: UInt64 { waiters.heartbeat }
-    private var timer: TimerID?
+    package var currentRound: UInt64 { waiters.lastHeartbeatNumber }
+    private var timeoutTimer: TimerID?
     /// Sends every slave a heartbeat with the next round number.
     var sendHeartbeat: (@LoopActor () -> Void)?
     /// Returns the position acknowledged so far.
-    package var position: @LoopActor () -> Position = { .start }
+    package var acknowledgedPosition: @LoopActor () -> Position = { .start }
     /// Returns the newest heartbeat that a majority, including this node, has responded to.
-    package var answered: @LoopActor () -> UInt64 = { .max }
+    package var newestConfirmedRound: @LoopActor () -> UInt64 = { .max }
 
     package init(_ loop: EventLoop, timeoutMs: @escaping @LoopActor () -> Int) {
         self.loop = loop
@@ -35,45 +35,45 @@ import NodeCore
     }
 
     /// Advances the round number. Call just before sending a heartbeat.
-    package func began() { waiters.heartbeatBegan() }
+    package func beginRound() { waiters.heartbeatBegan() }
 
     /// Calls `done` with the position that the read must see, once it is confirmed that this node was the leader when the read arrived.
-    package func confirm(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
+    package func confirmLeadership(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
         guard waiters.count < Self.waitersMax else {
             return done(.failure(ReplyError(.noQuorum, "too many reads are waiting for leadership confirmation; try again")))
         }
-        waiters.came(Waiter(position: position(), dueMs: EventLoop.nowMs() + timeoutMs(), done: done))
-        if timer == nil { watch() }
-        guard !isAsked else { return }
-        isAsked = true
-        loop.atTurnEnd(self)
+        waiters.enqueue(Waiter(position: acknowledgedPosition(), dueMs: EventLoop.nowMs() + timeoutMs(), done: done))
+        if timeoutTimer == nil { scheduleTimeoutCheck() }
+        guard !isHeartbeatScheduled else { return }
+        isHeartbeatScheduled = true
+        loop.runAtIterationEnd(self)
     }
 
-    package func turnEnded() {
-        isAsked = false
+    package func loopIterationEnded() {
+        isHeartbeatScheduled = false
         sendHeartbeat?()
-        check()
+        completeConfirmedReads()
     }
 
     /// Completes the confirmed reads. Call when a slave has responded to a heartbeat.
-    package func check() {
+    package func completeConfirmedReads() {
         guard waiters.count > 0 else { return }
-        for waiter in waiters.answered(answered()) { waiter.done(.success(waiter.position)) }
+        for waiter in waiters.releaseReads(newestConfirmedRound()) { waiter.done(.success(waiter.position)) }
     }
 
     /// Fails all waiting reads because this node is no longer the leader.
     package func close() {
-        for waiter in waiters.take(while: { _ in true }) {
+        for waiter in waiters.dequeue(while: { _ in true }) {
             waiter.done(.failure(ReplyError(.masterUnreachable, "this node is no longer master, so nothing was read; try again shortly")))
         }
     }
 
-    private func watch() {
-        timer = loop.after(milliseconds: 100) { [weak self] in
+    private func scheduleTimeoutCheck() {
+        timeoutTimer = loop.after(milliseconds: 100) { [weak self] in
             guard let self else { return }
-            self.timer = nil
+            self.timeoutTimer = nil
             let now = EventLoop.nowMs()
-            for waiter in self.waiters.take(while: { $0.dueMs <= now }) {
+            for waiter in self.waiters.dequeue(while: { $0.dueMs <= now }) {
                 waiter.done(
                     .failure(
                         ReplyError(
@@ -82,7 +82,7 @@ import NodeCore
                                 + "use .consistency session to keep reading"
                         )))
             }
-            if self.waiters.count > 0 { self.watch() }
+            if self.waiters.count > 0 { self.scheduleTimeoutCheck() }
         }
     }
 }

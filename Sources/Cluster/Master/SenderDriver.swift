@@ -17,45 +17,45 @@ package import Replication
     /// A strong reference, because the channel can still deliver events after the node has dropped the master role.
     private let master: MasterRole
     private let channel: Channel
-    private var link: SenderMachine
-    private var frames = FrameReader()
-    private lazy var flow = LogFlowControl(master.context, channel)
-    private var news = CoalescedControlFrames()
+    private var machine: SenderMachine
+    private var frameReader = FrameReader()
+    private lazy var flowControl = LogFlowControl(master.context, channel)
+    private var pendingControlFrames = CoalescedControlFrames()
     package private(set) var member: Member?
     /// The address that the peer advertised after it authenticated as a node of this cluster.
-    private var told: String?
-    private let host: PeerHost
+    private var advertisedAddress: String?
+    private let peerHost: PeerHost
     package private(set) var feed: SlaveFeed?
     /// Whether the peer is a witness, which receives heartbeats but no log.
-    private var isAttending = false
-    package private(set) var ack = Frame.Ack(received: .start, applied: .start, state: .joining, heartbeat: 0)
+    private var isServingWitness = false
+    package private(set) var lastAck = Frame.Ack(received: .start, applied: .start, state: .joining, heartbeat: 0)
     /// The reason the log cannot be shipped to the slave, or nil if it can.
-    package private(set) var gone: String?
+    package private(set) var needsSnapshotReason: String?
     /// The reason this end closes the link, if known.
-    private var reason: String?
+    private var closeReason: String?
 
-    package init(_ master: MasterRole, _ channel: Channel) throws(Digests.NoRandomness) {
+    package init(_ master: MasterRole, _ channel: Channel) throws(Digests.RandomSourceError) {
         self.master = master
         self.channel = channel
-        host = PeerHost(of: channel.descriptor)
+        peerHost = PeerHost(of: channel.descriptor)
         let context = master.context
-        link = SenderMachine(
-            context.linkIdentity(over: channel), master: context.id, epoch: master.host.elections.epoch, nonce: try Digests.random(32),
-            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: NodeProfile(layout: context.layout))
-        channel.highWater = Self.unsentBytesMax
+        machine = SenderMachine(
+            context.linkIdentity(over: channel), master: context.id, epoch: master.delegate.elections.epoch, nonce: try Digests.randomBytes(32),
+            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: NodeProfile(layout: context.clusterWideServerSettings))
+        channel.highWaterBytes = Self.unsentBytesMax
     }
 
     package func begin(rest: [UInt8]) {
-        perform(link.opening)
+        perform(machine.initialActions)
         rest.withUnsafeBytes { received($0) }
     }
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
-        frames.append(bytes)
+        frameReader.append(bytes)
         do throws(LinkRefusal) {
-            while channel.isOpen, let frame = try frames.next() { perform(link.received(frame, nowMs: EventLoop.nowMs())) }
+            while channel.isOpen, let frame = try frameReader.next() { perform(machine.received(frame, nowMs: EventLoop.nowMs())) }
         } catch {
-            perform(link.refuse(error))
+            perform(machine.refuse(error))
         }
     }
 
@@ -64,133 +64,133 @@ package import Replication
             switch action {
             case .send(let frame): channel.write { frame.encode(into: &$0) }
             case .admit(let hello): admit(hello)
-            case .resume(let ends): resume(ends)
+            case .resume(let ends): findResumePosition(ends)
             case .progressed(let ack):
-                let before = self.ack
-                self.ack = ack
+                let before = self.lastAck
+                self.lastAck = ack
                 // The slave's database appears to have restarted, which empties its MEMORY tables.
-                if before.isWithoutDatabase, !ack.isWithoutDatabase { master.host.replicateMemoryTables() }
-                master.progressed(self, since: before)
-                taken(ack.taken)
-            case .readIndex(let number): confirm(number)
+                if before.isWithoutDatabase, !ack.isWithoutDatabase { master.delegate.replicateMemoryTables() }
+                master.handleProgressReport(self, since: before)
+                recordConsumedBytes(ack.consumedBytes)
+            case .readIndex(let number): answerReadIndexRequest(number)
             case .close(let refusal):
-                master.context.log.warning("link to a slave ended", ["slave": name, "why": refusal.explanation])
-                reason = refusal.explanation
-                if refusal.reason == .silent, let member { master.host.slaveFellSilent(member.id) }
-                endFeeding()
+                master.context.log.warning("link to a slave ended", ["slave": slaveDescription, "why": refusal.explanation])
+                closeReason = refusal.explanation
+                if refusal.reason == .silent, let member { master.delegate.closeForwardedSessions(member.id) }
+                closeFeed()
                 channel.closeWhenSent()
             case .peerRefused(let refusal):
-                reason = refusal.explanation
-                master.context.log.warning("a slave refused this master", ["slave": name, "why": refusal.explanation])
+                closeReason = refusal.explanation
+                master.context.log.warning("a slave refused this master", ["slave": slaveDescription, "why": refusal.explanation])
                 channel.close()
             }
         }
     }
 
-    private var name: String { member.map { "\($0.id)@\($0.address)" } ?? told.map { "unknown@\($0)" } ?? "unknown at \(host)" }
+    private var slaveDescription: String { member.map { "\($0.id)@\($0.address)" } ?? advertisedAddress.map { "unknown@\($0)" } ?? "unknown at \(peerHost)" }
 
     private func admit(_ hello: Frame.Hello) {
-        told = hello.address
+        advertisedAddress = hello.address
         do throws(MembershipDriver.Problem) {
             let member = try master.admit(hello)
             self.member = member
-            master.host.unauthenticated.leave(self)
-            perform(link.admitted(member.id))
-            master.context.log.notice(isWitness ? "witness joined" : "slave joined", ["slave": name])
+            master.delegate.preAuthLimiter.unregister(self)
+            perform(machine.admitted(member.id))
+            master.context.log.notice(isWitness ? "witness joined" : "slave joined", ["slave": slaveDescription])
         } catch {
-            perform(link.refuse(error.told(to: hello)))
+            perform(machine.refuse(error.linkRefusal(to: hello)))
         }
     }
 
     /// Finds the resume position from the slave's log history: the last GTID of each writer.
-    private func resume(_ ends: [GTID]) {
-        guard !isWitness else { return attend() }
+    private func findResumePosition(_ ends: [GTID]) {
+        guard !isWitness else { return startServingWitness() }
         guard let member else { return }
-        let point = ResumePoint(context: master.context, history: master.history, isTakingOver: master.takeover != nil)
+        let point = ResumePoint(context: master.context, history: master.logHistory, isTakingOver: master.takeover != nil)
         point.find(for: ends, of: member) { [self] verdict in
             guard channel.isOpen else { return }
             switch verdict {
-            case .needsSnapshot(let why): isGone(at: Position(ends.last), why)
+            case .needsSnapshot(let why): reportNeedsSnapshot(at: Position(ends.last), why)
             case .after(let common):
                 channel.write { Frame.resumeAt(common).encode(into: &$0) }
-                ship(after: common)
+                startStreaming(after: common)
             }
         }
     }
 
-    private func attend() {
+    private func startServingWitness() {
         channel.write { Frame.resumeAt(.start).encode(into: &$0) }
-        isAttending = true
-        tell(members: master.context.membership.text)
-        heartbeat(master.currentHeartbeat)
+        isServingWitness = true
+        sendUpdate(members: master.context.membership.text)
+        sendHeartbeat(master.currentHeartbeat)
     }
 
     package var isWitness: Bool { member?.kind == .witness }
 
-    private func isGone(at position: Position, _ explanation: String) {
-        gone = explanation
-        if let member { master.gate.resumed(by: member.id, at: .start) }
-        master.context.log.error("the slave's position is not in this master's log", ["slave": name, "position": "\(position)", "why": explanation])
+    private func reportNeedsSnapshot(at position: Position, _ explanation: String) {
+        needsSnapshotReason = explanation
+        if let member { master.commitGate.recordResume(by: member.id, at: .start) }
+        master.context.log.error("the slave's position is not in this master's log", ["slave": slaveDescription, "position": "\(position)", "why": explanation])
         channel.write { Frame.gone(explanation).encode(into: &$0) }
     }
 
-    private func ship(after position: Position) {
+    private func startStreaming(after position: Position) {
         guard let member else { return }
         let context = master.context
-        master.gate.resumed(by: member.id, at: position)
-        ack.received = position
+        master.commitGate.recordResume(by: member.id, at: position)
+        lastAck.received = position
         let feed = SlaveFeed(
-            context, master.fanout, flow, after: position, serverID: member.id.rawValue, journal: master.journal)
-        feed.gone = { [weak self] explanation in self?.isGone(at: position, explanation) }
-        feed.matched = { [weak self] in if let self { self.master.matched(self, member.id) } }
+            context, master.fanout, flowControl, after: position, serverID: member.id.rawValue, journal: master.journal)
+        feed.onLogUnavailable = { [weak self] explanation in self?.reportNeedsSnapshot(at: position, explanation) }
+        feed.onStartPositionFound = { [weak self] in if let self { self.master.countAcknowledgement(self, member.id) } }
         self.feed = feed
-        tell(members: context.membership.text)
+        sendUpdate(members: context.membership.text)
         feed.begin()
-        heartbeat(master.currentHeartbeat)
-        context.log.notice("slave streaming", ["slave": name, "after": "\(position)"])
+        sendHeartbeat(master.currentHeartbeat)
+        context.log.notice("slave streaming", ["slave": slaveDescription, "after": "\(position)"])
     }
 
     /// Whether the slave's log is known to be a prefix of this master's.
-    var isMatched: Bool { isReceiving && (isAttending || feed?.hasFormat ?? false) }
+    var hasMatchingLog: Bool { isReceiving && (isServingWitness || feed?.hasFoundStartPosition ?? false) }
 
-    package var isReceiving: Bool { (feed != nil || isAttending) && gone == nil && channel.isOpen }
+    package var isReceiving: Bool { (feed != nil || isServingWitness) && needsSnapshotReason == nil && channel.isOpen }
 
-    package func tell(members text: String) {
+    package func sendUpdate(members text: String) {
         guard isReceiving else { return }
-        news.members = text
-        sendNews()
+        pendingControlFrames.memberListText = text
+        flushControlFrames()
     }
 
-    package func tell(_ commitment: CommitLimit) {
+    package func sendUpdate(_ commitment: CommitLimit) {
         guard isReceiving else { return }
-        news.committed = commitment
-        sendNews()
+        pendingControlFrames.commitLimit = commitment
+        flushControlFrames()
     }
 
-    var version: ProtocolVersion { link.slaveVersion }
+    var slaveProtocolVersion: ProtocolVersion { machine.slaveVersion }
 
     /// The health problem that the slave reported about itself, or nil if it has none.
-    var problem: String? { link.slaveProfile?.problem }
+    var reportedProblem: String? { machine.slaveProfile?.healthProblem }
 
-    func tell(_ profile: NodeProfile) { if channel.isOpen, !channel.isFull { perform(link.profileChanged(to: profile)) } }
+    func sendUpdate(_ profile: NodeProfile) { if channel.isOpen, !channel.isOutputFull { perform(machine.profileChanged(to: profile)) } }
 
-    private func sendNews() {
-        guard !channel.isFull else { return }
-        for frame in news.take() { channel.write { frame.encode(into: &$0) } }
+    private func flushControlFrames() {
+        guard !channel.isOutputFull else { return }
+        for frame in pendingControlFrames.takeFrames() { channel.write { frame.encode(into: &$0) } }
     }
 
     /// Records the total log bytes that the slave has consumed.
-    private func taken(_ bytes: UInt64) {
-        guard flow.taken(bytes) else { return perform(link.refuse(LinkRefusal(.badFrame, "the slave acknowledged more bytes than were sent"))) }
-        if flow.goOn() { feed?.drained() }
+    private func recordConsumedBytes(_ bytes: UInt64) {
+        guard flowControl.recordConsumedBytes(bytes) else { return perform(machine.refuse(LinkRefusal(.badFrame, "the slave acknowledged more bytes than were sent"))) }
+        if flowControl.resumeSending() { feed?.linkDrained() }
     }
 
-    private func endFeeding() { feed?.close() }
+    private func closeFeed() { feed?.close() }
 
-    private func confirm(_ number: UInt64) {
+    private func answerReadIndexRequest(_ number: UInt64) {
         master.confirmedPosition { [weak self] result in
             // Drop the response if the link is congested. The slave's request then times out.
-            guard let self, self.isReceiving, !self.channel.isFull else { return }
+            guard let self, self.isReceiving, !self.channel.isOutputFull else { return }
             let answer: Frame =
                 switch result {
                 case .success(let position): .readAnswer(number, position, refusal: "")
@@ -201,45 +201,45 @@ package import Replication
     }
 
     /// The reason the slave's database cannot apply the log, or nil if it reported none.
-    package var applyTrouble: String? { ack.state == .applyFailed ? ack.cause ?? "its .status says why" : nil }
+    package var applyFailureReason: String? { lastAck.state == .applyFailed ? lastAck.cause ?? "its .status says why" : nil }
 
-    package func refuse(_ explanation: String) { perform(link.refuse(LinkRefusal(.removed, explanation))) }
+    package func refuseAsRemoved(_ explanation: String) { perform(machine.refuse(LinkRefusal(.removed, explanation))) }
 
-    package func heartbeat(_ heartbeat: Frame.Heartbeat) {
-        perform(link.ticked(nowMs: EventLoop.nowMs()))
+    package func sendHeartbeat(_ heartbeat: Frame.Heartbeat) {
+        perform(machine.checkTimeout(nowMs: EventLoop.nowMs()))
         guard member != nil, channel.isOpen else { return }
-        news.heartbeat = heartbeat
-        sendNews()
+        pendingControlFrames.heartbeat = heartbeat
+        flushControlFrames()
     }
 
     package func status(master position: Position, lag: inout LagTracker) -> NodeStatus? {
         guard let member else { return nil }
         let now = EventLoop.nowMs()
-        let state = gone != nil ? .needsSnapshot : ack.state
+        let state = needsSnapshotReason != nil ? .needsSnapshot : lastAck.state
         return NodeStatus(
-            id: member.id, role: isWitness ? .witness : .slave, address: member.address.description, state: state, received: ack.received,
-            applied: ack.applied, lagMs: isWitness ? nil : lag.lagMs(of: ack.applied, master: position, nowMs: now),
+            id: member.id, role: isWitness ? .witness : .slave, address: member.address.description, state: state, received: lastAck.received,
+            applied: lastAck.applied, lagMs: isWitness ? nil : lag.lagMs(of: lastAck.applied, master: position, nowMs: now),
             lastSeenMs: lastSeenMs(nowMs: now))
     }
 
-    package func lastSeenMs(nowMs: Int) -> Int { link.lastSeenMs(nowMs: nowMs) }
+    package func lastSeenMs(nowMs: Int) -> Int { machine.msSinceLastFrame(nowMs: nowMs) }
 
-    package func drained() {
-        sendNews()
-        if flow.goOn() { feed?.drained() }
+    package func outputDrained() {
+        flushControlFrames()
+        if flowControl.resumeSending() { feed?.linkDrained() }
     }
 
     package func inputEnded() { close("the slave closed the link") }
 
-    package func ended(_ end: ChannelEnd) {
-        endFeeding()
-        if member != nil { master.context.log.notice("slave left", ["slave": name, "why": reason ?? end.description]) }
-        master.ended(self)
+    package func channelClosed(_ end: ChannelCloseReason) {
+        closeFeed()
+        if member != nil { master.context.log.notice("slave left", ["slave": slaveDescription, "why": closeReason ?? end.description]) }
+        master.slaveLinkEnded(self)
     }
 
     package func close(_ why: String) {
-        reason = reason ?? why
-        endFeeding()
+        closeReason = closeReason ?? why
+        closeFeed()
         channel.close()
     }
 }

@@ -12,24 +12,24 @@ package import ReplicationLog
 @LoopActor package final class SlaveFeed {
     private let context: NodeContext
     private let fanout: BinlogFanout
-    private let flow: LogFlowControl
+    private let flowControl: LogFlowControl
     private let serverID: UInt32
-    private var own: (any LogStream)?
+    private var dedicatedReader: (any LogStream)?
     /// The journal to ship from until the database serves.
     private var journal: Journal?
     private var journalStream: FileStream?
     /// Whether the journal has stopped growing. The log then continues in the binlog.
-    private var isJournalWhole = false
+    private var isJournalComplete = false
     /// Whether the slave's resume position was found in the master's log.
-    private(set) var hasFormat = false { didSet { if !oldValue { matched?() } } }
-    package var matched: (@LoopActor () -> Void)?
+    private(set) var hasFoundStartPosition = false { didSet { if !oldValue { onStartPositionFound?() } } }
+    package var onStartPositionFound: (@LoopActor () -> Void)?
     private var isClosed = false
     /// The next batch of the fanout, or nil while the feed uses its own reader.
-    package private(set) var cursor: Int?
+    package private(set) var nextFanoutBatch: Int?
     /// The last complete transaction passed to the link.
-    private var shipped: Position
+    private var shippedPosition: Position
     /// Called with a reason when the master's log lacks the transactions that the slave needs next.
-    package var gone: (@LoopActor (String) -> Void)?
+    package var onLogUnavailable: (@LoopActor (String) -> Void)?
 
     /// - Parameters:
     ///   - position: the last position that both logs share.
@@ -40,10 +40,10 @@ package import ReplicationLog
     ) {
         self.context = context
         self.fanout = fanout
-        self.flow = flow
+        self.flowControl = flow
         self.serverID = serverID
         self.journal = journal
-        shipped = position
+        shippedPosition = position
     }
 
     /// Starts shipping. This is separate from `init` because callbacks may run immediately.
@@ -52,42 +52,42 @@ package import ReplicationLog
     }
 
     private func readBinlog() {
-        fanout.add(self, after: shipped)
+        fanout.add(self, after: shippedPosition)
         if !joinFanout() { startDedicatedReader() }
     }
 
     // MARK: From the journal
 
     private func readJournal(_ journal: Journal) {
-        guard (journal.index.first ?? journal.written) <= shipped else { return startDedicatedReader() }
+        guard (journal.index.startsAfter ?? journal.writtenPosition) <= shippedPosition else { return startDedicatedReader() }
         // The slave's log is known to match the master's up to `shippedPosition`.
-        hasFormat = true
-        let stream = FileStream.ofJournal(context.loop, journal, after: shipped) { [weak self] frame in
+        hasFoundStartPosition = true
+        let stream = FileStream.ofJournal(context.loop, journal, after: shippedPosition) { [weak self] frame in
             guard let self else { return false }
-            self.flow.write(frame)
-            return !self.flow.isFull
+            self.flowControl.write(frame)
+            return !self.flowControl.isFull
         } failed: { [weak self] in
-            self?.gone?($0)
+            self?.onLogUnavailable?($0)
         }
-        own = stream
+        dedicatedReader = stream
         journalStream = stream
-        stream.pump()
+        stream.startNextRead()
         leaveJournalAtEnd()
     }
 
     package func journalGrew() {
-        journalStream?.pump()
+        journalStream?.startNextRead()
         leaveJournalAtEnd()
     }
 
     /// Called when the journal is complete and the database has applied all of it.
-    func journalIsWhole() {
-        isJournalWhole = true
+    func journalCompleted() {
+        isJournalComplete = true
         leaveJournalAtEnd()
     }
 
     private func leaveJournalAtEnd() {
-        guard isJournalWhole, let journal, !isClosed else { return }
+        guard isJournalComplete, let journal, !isClosed else { return }
         if let journalStream {
             guard journalStream.isAtEnd else {
                 // The journal's last read is still running on another queue, so check again shortly.
@@ -96,106 +96,106 @@ package import ReplicationLog
             }
             journalStream.close()
             self.journalStream = nil
-            own = nil
-            shipped = journal.written
+            dedicatedReader = nil
+            shippedPosition = journal.writtenPosition
             self.journal = nil
             return readBinlog()
         }
         // The feed already reads the binlog, because the slave is behind the start of the journal.
         self.journal = nil
-        fanout.add(self, after: shipped)
+        fanout.add(self, after: shippedPosition)
     }
 
-    var isInJournal: Bool { journal != nil }
+    var usesJournal: Bool { journal != nil }
 
     // MARK: From a dedicated reader
 
     private func startDedicatedReader() {
-        if let journal, context.administrator == nil, context.settings.database.mode == .private { return readFiles(journal) }
-        var reader = BinlogStream.Reader(take: { [weak self] in self?.send($0, $1, $2) ?? false }, gone: { [weak self] in self?.gone?($0) })
-        reader.isEnough = { [weak self] in self?.isEnough($0) ?? true }
-        own = BinlogStream(context.replicationLog, after: shipped, serverID: serverID, gathers: false, reader)
+        if let journal, context.adminTarget == nil, context.settings.database.mode == .private { return readBinlogFiles(journal) }
+        var reader = BinlogStream.Consumer(take: { [weak self] in self?.sendFromDedicatedReader($0, $1, $2) ?? false }, gone: { [weak self] in self?.onLogUnavailable?($0) })
+        reader.shouldStopAfter = { [weak self] in self?.canLeaveDedicatedReader($0) ?? true }
+        dedicatedReader = BinlogStream(context.replicationLog, after: shippedPosition, serverID: serverID, gathers: false, reader)
     }
 
     /// Reads the part of the log that precedes the journal from the binlog files, because the database is down.
-    private func readFiles(_ journal: Journal) {
+    private func readBinlogFiles(_ journal: Journal) {
         // The slave's log is known to match the master's up to `shippedPosition`.
-        hasFormat = true
-        let first = journal.index.first ?? journal.written
+        hasFoundStartPosition = true
+        let first = journal.index.startsAfter ?? journal.writtenPosition
         let stream = FileStream.ofBinlogFiles(
-            context.loop, directory: context.replicationLog.binlogDirectory, after: shipped, upTo: first
+            context.loop, directory: context.replicationLog.binlogDirectory, after: shippedPosition, upTo: first
         ) { [weak self] frame, last in
             guard let self else { return false }
-            return self.send(frame, last ?? self.shipped, false)
+            return self.sendFromDedicatedReader(frame, last ?? self.shippedPosition, false)
         } failed: { [weak self] in
-            self?.gone?($0)
+            self?.onLogUnavailable?($0)
         }
-        own = stream
+        dedicatedReader = stream
         stream.resume()
     }
 
-    private func isEnough(_ position: Position) -> Bool {
-        if let journal { return (journal.index.first ?? journal.written) <= position }
-        return fanout.follower(of: position) != nil
+    private func canLeaveDedicatedReader(_ position: Position) -> Bool {
+        if let journal { return (journal.index.startsAfter ?? journal.writtenPosition) <= position }
+        return fanout.firstBatchNumber(of: position) != nil
     }
 
-    private func send(_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool {
-        hasFormat = true
-        shipped = last
-        flow.write(frame)
+    private func sendFromDedicatedReader(_ frame: [UInt8], _ last: Position, _ isOpen: Bool) -> Bool {
+        hasFoundStartPosition = true
+        shippedPosition = last
+        flowControl.write(frame)
         // Switch sources once the slave has reached the journal or the fanout.
-        if !isOpen, let journal, (journal.index.first ?? journal.written) <= last {
-            own?.close()
+        if !isOpen, let journal, (journal.index.startsAfter ?? journal.writtenPosition) <= last {
+            dedicatedReader?.close()
             readJournal(journal)
         } else if !isOpen, journal == nil, joinFanout() {
-            own?.close()
-            own = nil
+            dedicatedReader?.close()
+            dedicatedReader = nil
         }
-        return !flow.isFull
+        return !flowControl.isFull
     }
 
     // MARK: From the fanout
 
     private func joinFanout() -> Bool {
-        guard !isClosed, let joined = fanout.follower(of: shipped) else { return false }
-        cursor = joined
-        if !hasFormat || !fanout.format.isEmpty { flow.write(fanout.format) }
-        hasFormat = true
-        pump()
+        guard !isClosed, let joined = fanout.firstBatchNumber(of: shippedPosition) else { return false }
+        nextFanoutBatch = joined
+        if !hasFoundStartPosition || !fanout.formatDescription.isEmpty { flowControl.write(fanout.formatDescription) }
+        hasFoundStartPosition = true
+        sendFanoutBatches()
         return true
     }
 
     /// Sends the fanout's batches as fast as the slave consumes them.
-    package func pump() {
-        while let next = cursor, !flow.isFull, let batch = fanout.batch(next) {
+    package func sendFanoutBatches() {
+        while let next = nextFanoutBatch, !flowControl.isFull, let batch = fanout.batch(next) {
             // Advance before the write, which may re-enter this function.
-            cursor = next + 1
-            shipped = batch.last
-            flow.write(batch.frame)
+            nextFanoutBatch = next + 1
+            shippedPosition = batch.lastTransaction
+            flowControl.write(batch.frame)
         }
     }
 
     /// Switches to a dedicated reader if the fanout has dropped this slave's next batch.
-    func leaveIfBehind() {
-        guard let cursor, fanout.hasDropped(cursor), !isClosed else { return }
-        self.cursor = nil
+    func leaveFanoutIfBehind() {
+        guard let nextFanoutBatch, fanout.hasDroppedBatch(nextFanoutBatch), !isClosed else { return }
+        self.nextFanoutBatch = nil
         startDedicatedReader()
     }
 
     /// Called when the link has room again.
-    package func drained() {
-        own?.resume()
-        guard cursor != nil else { return }
-        pump()
-        fanout.advanced()
+    package func linkDrained() {
+        dedicatedReader?.resume()
+        guard nextFanoutBatch != nil else { return }
+        sendFanoutBatches()
+        fanout.feedAdvanced()
     }
 
     package func close() {
         guard !isClosed else { return }
         isClosed = true
-        own?.close()
-        own = nil
-        cursor = nil
+        dedicatedReader?.close()
+        dedicatedReader = nil
+        nextFanoutBatch = nil
         fanout.remove(self)
     }
 }

@@ -5,31 +5,31 @@ package import Consensus
 /// need these addresses to elect one.
 package struct MemberAddresses {
     /// The addresses at which members authenticated. An entry is valid while the member's listed address is unchanged.
-    private var found: [NodeID: (listed: NodeAddress, now: NodeAddress)] = [:]
+    private var verifiedAddresses: [NodeID: (listed: NodeAddress, now: NodeAddress)] = [:]
     /// The addresses to try next for unreachable members. They are never sent to other nodes.
-    private var guesses: [NodeID: NodeAddress] = [:]
+    private var guessedAddresses: [NodeID: NodeAddress] = [:]
 
     package init() {}
 
     /// Records that the member authenticated with this address.
-    package mutating func learned(_ member: Member, at address: NodeAddress) {
-        guesses[member.id] = nil
-        found[member.id] = address == member.address ? nil : (member.address, address)
+    package mutating func recordVerifiedAddress(_ member: Member, at address: NodeAddress) {
+        guessedAddresses[member.id] = nil
+        verifiedAddresses[member.id] = address == member.address ? nil : (member.address, address)
     }
 
     /// Records that the member did not respond. Attempts alternate between the configured master address and the member's known address. A
     /// wrong guess is safe, because the peer must authenticate.
-    package mutating func missed(_ member: Member, master: NodeAddress?) {
-        if guesses.removeValue(forKey: member.id) == nil, let master, master != address(of: member) { guesses[member.id] = master }
+    package mutating func recordNoResponse(_ member: Member, master: NodeAddress?) {
+        if guessedAddresses.removeValue(forKey: member.id) == nil, let master, master != address(of: member) { guessedAddresses[member.id] = master }
     }
 
     /// Discards a guessed address after a request to it failed while the cluster had a master.
-    package mutating func failed(_ id: NodeID, at address: NodeAddress) { if guesses[id] == address { guesses[id] = nil } }
+    package mutating func discardGuess(_ id: NodeID, at address: NodeAddress) { if guessedAddresses[id] == address { guessedAddresses[id] = nil } }
 
     package func address(of member: Member) -> NodeAddress {
-        guard let place = found[member.id], place.listed == member.address else { return member.address }
+        guard let place = verifiedAddresses[member.id], place.listed == member.address else { return member.address }
         return place.now
     }
 
-    package func next(_ member: Member) -> NodeAddress { guesses[member.id] ?? address(of: member) }
+    package func nextAddressToTry(_ member: Member) -> NodeAddress { guessedAddresses[member.id] ?? address(of: member) }
 }

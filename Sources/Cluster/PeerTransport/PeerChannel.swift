@@ -21,11 +21,11 @@ package import Replication
 
     private let context: NodeContext
     private let address: String
-    private var event: (@LoopActor (Event) -> Void)?
+    private var onEvent: (@LoopActor (Event) -> Void)?
     private var dialer: Dialer?
     private var channel: Channel?
-    private var link: RPCClientMachine
-    private var frames = FrameReader()
+    private var machine: RPCClientMachine
+    private var frameReader = FrameReader()
     package private(set) var lastHeardMs = EventLoop.nowMs()
     package var isConnected: Bool { channel != nil }
 
@@ -41,18 +41,18 @@ package import Replication
     /// Starts connecting immediately. `event` is never called from within the initializer.
     package init(_ context: NodeContext, _ id: NodeID, at address: NodeAddress, connectMs: Int, event: @escaping @LoopActor (Event) -> Void)
         throws(Digests
-        .NoRandomness)
+        .RandomSourceError)
     {
         self.context = context
         self.address = address.description
-        self.event = event
+        self.onEvent = event
         let hello = Frame.Hello(
-            cluster: context.settings.cluster.name, uuid: context.directory.state.uuid, id: context.id.rawValue, address: context.address,
-            nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [])
-        link = RPCClientMachine(context.linkIdentity(to: address.description), wanted: id, uuid: context.membership.uuids[id], hello: hello)
+            cluster: context.settings.cluster.name, uuid: context.directory.state.uuid, id: context.id.rawValue, address: context.advertisedAddress,
+            nonce: Frame.Hello.nonce(try Digests.randomBytes(32)), proof: [])
+        machine = RPCClientMachine(context.linkIdentity(to: address.description), wanted: id, uuid: context.membership.memberUUIDs[id], hello: hello)
         dialer = Dialer(context.loop, for: self, host: address.host, port: address.port, timeoutMs: connectMs) { this, result in
             this.dialer = nil
-            do { try this.connected(try result.get()) } catch { this.end("it can't be reached: \(error)") }
+            do { try this.connected(try result.get()) } catch { this.closeAndReport("it can't be reached: \(error)") }
         }
     }
 
@@ -60,28 +60,28 @@ package import Replication
         let channel = Channel(context.loop, descriptor)
         try channel.start(self)
         self.channel = channel
-        context.secure(channel, to: address)
+        context.startEncryption(channel, to: address)
         guard channel.isOpen else { return }
         lastHeardMs = EventLoop.nowMs()
         channel.write(Array(".peer \(PeerRequest.version)\n".utf8))
     }
 
     /// Sends a request. Call this only after `ready`, and after the response to the previous request.
-    package func ask(_ request: PeerRequest) { perform(link.ask(request.fields)) }
+    package func sendRequest(_ request: PeerRequest) { perform(machine.sendRequest(request.fields)) }
 
-    package func requestSnapshot(_ kind: SnapshotKind) { perform(link.requestSnapshot(kind)) }
+    package func requestSnapshot(_ kind: SnapshotKind) { perform(machine.requestSnapshot(kind)) }
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
         lastHeardMs = EventLoop.nowMs()
-        frames.append(bytes)
+        frameReader.append(bytes)
         processFrames()
     }
 
     private func processFrames() {
         do throws(LinkRefusal) {
-            while !isPaused, channel?.isOpen == true, let frame = try frames.next() { perform(link.received(frame)) }
+            while !isPaused, channel?.isOpen == true, let frame = try frameReader.next() { perform(machine.received(frame)) }
         } catch {
-            perform(link.refuse(error))
+            perform(machine.refuse(error))
         }
     }
 
@@ -89,34 +89,34 @@ package import Replication
         for action in actions {
             switch action {
             case .send(let frame): channel?.write { frame.encode(into: &$0) }
-            case .ready: event?(.ready)
-            case .answered(let frame): event?(.answered(frame))
-            case .snapshot(let step): event?(.snapshot(step))
-            case .close(let refusal): end(refusal)
+            case .ready: onEvent?(.ready)
+            case .responseReceived(let frame): onEvent?(.answered(frame))
+            case .snapshot(let step): onEvent?(.snapshot(step))
+            case .close(let refusal): closeAndReport(refusal)
             }
         }
     }
 
-    private func end(_ explanation: String) { end(LinkRefusal(.silent, explanation)) }
+    private func closeAndReport(_ explanation: String) { closeAndReport(LinkRefusal(.silent, explanation)) }
 
-    private func end(_ refusal: LinkRefusal) {
-        let event = self.event
+    private func closeAndReport(_ refusal: LinkRefusal) {
+        let event = self.onEvent
         close()
         event?(.ended(refusal))
     }
 
     /// Closes the connection. No further events are reported.
     package func close() {
-        event = nil
+        onEvent = nil
         dialer?.cancel()
         dialer = nil
         let old = channel
         channel = nil
-        old?.handOver(to: ClosingHandler())
+        old?.replaceHandler(to: ClosingHandler())
         old?.closeWhenSent()
     }
 
-    package func drained() {}
-    package func inputEnded() { end("it closed the connection") }
-    package func ended(_ end: ChannelEnd) { if channel != nil { self.end("the connection to it ended: \(end)") } }
+    package func outputDrained() {}
+    package func inputEnded() { closeAndReport("it closed the connection") }
+    package func channelClosed(_ end: ChannelCloseReason) { if channel != nil { self.closeAndReport("the connection to it ended: \(end)") } }
 }

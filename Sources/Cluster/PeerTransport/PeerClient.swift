@@ -11,112 +11,112 @@ import Replication
 ///
 /// Requests run one at a time. A request that cannot be sent or times out completes with nil, and retrying is up to the caller.
 @LoopActor package final class PeerClient {
-    private struct Question {
+    private struct PendingRequest {
         let request: PeerRequest
         let dueMs: Int
         let done: @LoopActor ([[String?]]?) -> Void
     }
 
-    private static let waitingMax = 8
+    private static let queuedRequestsMax = 8
 
     private let context: NodeContext
     package let id: NodeID
     package let address: String
     /// Called when the peer has authenticated as the expected node.
-    private let reached: @LoopActor () -> Void
+    private let onAuthenticated: @LoopActor () -> Void
     private var channel: PeerChannel?
-    private var isReady = false
-    private var waiting: [Question] = []
-    private var asked: Question?
-    private var timer: TimerID?
+    private var isAuthenticated = false
+    private var queuedRequests: [PendingRequest] = []
+    private var requestInFlight: PendingRequest?
+    private var timeoutTimer: TimerID?
 
     package init(_ context: NodeContext, _ id: NodeID, _ address: String, reached: @escaping @LoopActor () -> Void = {}) {
         self.context = context
         self.id = id
         self.address = address
-        self.reached = reached
+        self.onAuthenticated = reached
     }
 
     /// Sends a request. `done` receives the response's rows, or nil on failure, within `milliseconds`.
-    package func ask(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
-        guard waiting.count < Self.waitingMax else { return done(nil) }
-        waiting.append(Question(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
-        watch()
-        if channel == nil { dial(milliseconds) } else { next() }
+    package func sendRequest(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+        guard queuedRequests.count < Self.queuedRequestsMax else { return done(nil) }
+        queuedRequests.append(PendingRequest(request: request, dueMs: EventLoop.nowMs() + milliseconds, done: done))
+        scheduleTimeoutCheck()
+        if channel == nil { dial(milliseconds) } else { sendNextRequest() }
     }
 
     /// Sends a single request and then closes the connection. The client stays alive until the request completes.
-    package func askOnce(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
-        ask(request, milliseconds: milliseconds) { [self] rows in
+    package func sendRequestAndClose(_ request: PeerRequest, milliseconds: Int, done: @escaping @LoopActor ([[String?]]?) -> Void) {
+        sendRequest(request, milliseconds: milliseconds) { [self] rows in
             close()
             done(rows)
         }
     }
 
     private func dial(_ milliseconds: Int) {
-        guard let target = NodeAddress(address) else { return fail() }
+        guard let target = NodeAddress(address) else { return disconnectAndFailRequests() }
         do throws(Digests.NoRandomness) {
-            channel = try PeerChannel(context, id, at: target, connectMs: milliseconds) { [weak self] in self?.heard($0) }
+            channel = try PeerChannel(context, id, at: target, connectMs: milliseconds) { [weak self] in self?.handleChannelEvent($0) }
         } catch {
-            fail()
+            disconnectAndFailRequests()
         }
     }
 
-    private func next() {
-        guard isReady, asked == nil, !waiting.isEmpty else { return }
-        let question = waiting.removeFirst()
-        asked = question
-        channel?.ask(question.request)
+    private func sendNextRequest() {
+        guard isAuthenticated, requestInFlight == nil, !queuedRequests.isEmpty else { return }
+        let question = queuedRequests.removeFirst()
+        requestInFlight = question
+        channel?.sendRequest(question.request)
     }
 
-    private func heard(_ event: PeerChannel.Event) {
+    private func handleChannelEvent(_ event: PeerChannel.Event) {
         switch event {
         case .ready:
-            isReady = true
-            reached()
-            next()
+            isAuthenticated = true
+            onAuthenticated()
+            sendNextRequest()
         case .answered(let frame):
-            let question = asked
-            asked = nil
+            let question = requestInFlight
+            requestInFlight = nil
             if case .response(let rows) = frame { question?.done(rows) } else { question?.done(nil) }
-            next()
+            sendNextRequest()
         case .snapshot: break  // Snapshots use a dedicated connection.
         case .ended(let why):
             context.log.debug("a peer request failed", ["node": "\(id)", "why": why.explanation])
-            fail()
+            disconnectAndFailRequests()
         }
     }
 
     /// Enforces the requests' deadlines, whatever the state of the connection.
-    private func watch() {
-        guard timer == nil, let due = ([asked].compactMap { $0 } + waiting).map(\.dueMs).min() else { return }
-        timer = context.loop.after(milliseconds: max(1, due - EventLoop.nowMs())) { [weak self] in
+    private func scheduleTimeoutCheck() {
+        guard timeoutTimer == nil, let due = ([requestInFlight].compactMap { $0 } + queuedRequests).map(\.dueMs).min() else { return }
+        timeoutTimer = context.loop.after(milliseconds: max(1, due - EventLoop.nowMs())) { [weak self] in
             guard let self else { return }
-            self.timer = nil
+            self.timeoutTimer = nil
             let now = EventLoop.nowMs()
             // Close the connection, because a late response would be mistaken for that of the next request.
-            if let asked = self.asked, asked.dueMs <= now { return self.fail() }
-            let late = self.waiting.filter { $0.dueMs <= now }
+            if let asked = self.requestInFlight, asked.dueMs <= now { return self.disconnectAndFailRequests() }
+            let late = self.queuedRequests.filter { $0.dueMs <= now }
             // A peer that has not even authenticated by now may have vanished without closing the connection.
-            if !self.isReady, !late.isEmpty { return self.fail() }
-            self.waiting.removeAll { $0.dueMs <= now }
+            if !self.isAuthenticated, !late.isEmpty { return self.disconnectAndFailRequests() }
+            self.queuedRequests.removeAll { $0.dueMs <= now }
             for question in late { question.done(nil) }
-            self.watch()
+            self.scheduleTimeoutCheck()
         }
     }
 
-    private func fail() {
+    private func disconnectAndFailRequests() {
         channel?.close()
         channel = nil
-        isReady = false
-        let all = [asked].compactMap { $0 } + waiting
-        asked = nil
-        waiting = []
+        isAuthenticated = false
+        let all = [requestInFlight].compactMap { $0 } + queuedRequests
+        requestInFlight = nil
+        queuedRequests = []
         for question in all { question.done(nil) }
     }
 
     package func close() {
-        context.loop.cancel(timer)
-        fail()
+        context.loop.cancel(timeoutTimer)
+        disconnectAndFailRequests()
     }
 }

@@ -3,22 +3,22 @@ package import ClusterModel
 /// Classifies the error that stopped a slave's database from applying, by whether a retry can help. No other code makes this decision.
 package enum ApplyErrorKind: Equatable, Sendable {
     /// A transient error unrelated to the data, such as a lock conflict, a killed thread or a server shutdown.
-    case passing
+    case transient
     /// A lack of disk space, memory or file descriptors. Retried indefinitely, because a rebuild would need even more of them.
-    case resources
+    case outOfResources
     /// The transaction conflicts with the database's contents and fails on every attempt. All unrecognized errors are of this kind.
-    case lasting
+    case permanent
 
     /// - Parameters:
     ///   - error: MariaDB's error number, or 0 if the replica threads stopped without one.
     ///   - explanation: MariaDB's error message, which includes the system error if one is the cause.
     package init(error: Int, explanation: String) {
         if Self.transientErrors.contains(error) {
-            self = .passing
+            self = .transient
         } else if Self.resourceErrors.contains(error) || Self.resourceErrnos.contains(where: { explanation.contains($0) }) {
-            self = .resources
+            self = .outOfResources
         } else {
-            self = .lasting
+            self = .permanent
         }
     }
 
@@ -37,82 +37,82 @@ package enum ApplyErrorKind: Equatable, Sendable {
 /// The reason that a slave's database is not applying its journal.
 package struct ApplyFailure: Equatable, Sendable {
     /// MariaDB's error number, or 0 if the replica threads stopped without one.
-    package let error: Int
+    package let errorNumber: Int
     /// MariaDB's error message. It names the table or database, but contains no statement or value.
     package let explanation: String
     /// The last transaction that the database applied. The next one is the one that fails.
-    package let after: Position
-    package var isLasting: Bool
+    package let lastApplied: Position
+    package var isPermanent: Bool
 
     package init(error: Int, explanation: String, after: Position, isLasting: Bool) {
-        self.error = error
+        self.errorNumber = error
         self.explanation = explanation
-        self.after = after
-        self.isLasting = isLasting
+        self.lastApplied = after
+        self.isPermanent = isLasting
     }
 
     /// The position and the error, as a sentence fragment.
     package var description: String {
-        let number = error > 0 && !explanation.contains("\(error)") ? "error \(error): " : ""
-        return "the transaction after \(after) can't be applied: \(number)\(explanation)"
+        let number = errorNumber > 0 && !explanation.contains("\(errorNumber)") ? "error \(errorNumber): " : ""
+        return "the transaction after \(lastApplied) can't be applied: \(number)\(explanation)"
     }
 }
 
 /// Detects apply failures from successive samples of the status of a slave's replica threads.
 package struct ApplyMonitor: Sendable {
     /// An error of the `permanent` kind is confirmed after this many consecutive samples. Each sample is followed by a retry.
-    package static let samplesMin = 2
+    package static let samplesUntilPermanent = 2
     /// A transient error counts as permanent after it has persisted for this long.
     package static let transientMsMax = 300_000
 
     /// One sample of the replica threads' status.
     package struct ReplicaThreadStatus: Sendable {
-        package var applies: Bool
+        package var isSQLThreadRunning: Bool
         /// The I/O thread reads the journal from this node.
-        package var receives: Bool
+        package var isIOThreadRunning: Bool
         /// The SQL thread's error number, or 0 if there is none.
-        package var error: Int
+        package var errorNumber: Int
         /// The SQL thread's error message, or else the I/O thread's. Empty if there is none.
         package var explanation: String
         /// The position that the database reports as applied.
         package var applied: Position
 
         package init(applies: Bool, receives: Bool, error: Int, explanation: String, applied: Position) {
-            self.applies = applies
-            self.receives = receives
-            self.error = error
+            self.isSQLThreadRunning = applies
+            self.isIOThreadRunning = receives
+            self.errorNumber = error
             self.explanation = explanation
             self.applied = applied
         }
     }
 
-    private var trouble: ApplyFailure?
+    private var currentFailure: ApplyFailure?
     private var sampleCount = 0
-    private var sinceMs = 0
+    private var failingSinceMs = 0
 
     package init() {}
 
     /// Returns nil if the database appears to be applying.
-    package mutating func saw(_ look: ReplicaThreadStatus, nowMs: Int) -> ApplyFailure? {
-        if trouble?.after != look.applied { trouble = nil }
+    package mutating func recordSample(_ look: ReplicaThreadStatus, nowMs: Int) -> ApplyFailure? {
+        if currentFailure?.lastApplied != look.applied { currentFailure = nil }
         // Running threads do not clear an earlier failure: a long transaction that is being retried may still fail in the same way.
-        guard !look.applies || !look.receives else { return nil }
+        guard !look.isSQLThreadRunning || !look.isIOThreadRunning else { return nil }
         let explanation = look.explanation.isEmpty ? "its replica threads are not running" : look.explanation
-        if trouble?.error != look.error { (sampleCount, sinceMs) = (0, nowMs) }
-        if trouble == nil { (sampleCount, sinceMs) = (0, nowMs) }
+        if currentFailure?.errorNumber != look.errorNumber { (sampleCount, failingSinceMs) = (0, nowMs) }
+        if currentFailure == nil { (sampleCount, failingSinceMs) = (0, nowMs) }
         sampleCount += 1
-        let found = ApplyFailure(error: look.error, explanation: explanation, after: look.applied, isLasting: isLasting(look, nowMs: nowMs))
-        trouble = found
+        let found = ApplyFailure(error: look.errorNumber, explanation: explanation, after: look.applied, isLasting: isPermanent(look, nowMs: nowMs))
+        currentFailure = found
         return found
     }
 
-    private func isLasting(_ look: ReplicaThreadStatus, nowMs: Int) -> Bool {
+    private func isPermanent(_ look: ReplicaThreadStatus, nowMs: Int) -> Bool {
         // The I/O thread reads from this node itself, so a rebuild cannot fix its errors.
-        guard !look.applies else { return false }
-        return switch ApplyErrorKind(error: look.error, explanation: look.explanation) {
-        case .lasting: sampleCount >= Self.samplesMin
-        case .passing: nowMs - sinceMs >= Self.transientMsMax
-        case .resources: false
+        guard !look.isSQLThreadRunning else { return false }
+        return switch ApplyErrorKind(error: look.errorNumber, explanation: look.explanation) {
+        case .permanent: sampleCount >= Self.samplesUntilPermanent
+        case .transient: nowMs - failingSinceMs >= Self.transientMsMax
+        case .outOfResources: false
         }
     }
 }

@@ -11,48 +11,48 @@ package struct FlowControlWindow: Sendable {
     package static let ackIntervalBytes = bytesMin / 4
 
     private let bytesMax: Int
-    private let goalMs: Int
-    private var limit = Self.bytesMin
+    private let targetTransitMs: Int
+    private var windowBytes = Self.bytesMin
     private var sent: UInt64 = 0
     private var taken: UInt64 = 0
-    private var lastTakenMs = 0
+    private var lastConsumedMs = 0
     /// The measurement in progress. It yields the transit time once the slave has consumed everything up to `end`.
-    private var round: (end: UInt64, beganMs: Int)?
+    private var transitMeasurement: (end: UInt64, beganMs: Int)?
     /// The peak during the current transit measurement.
-    private var peakBytes = 0
+    private var peakInFlightBytes = 0
 
     /// `goalMs` is the target transit time.
     package init(goalMs: Int, bytesMax: Int) {
-        self.goalMs = goalMs
+        self.targetTransitMs = goalMs
         self.bytesMax = max(Self.bytesMin, min(bytesMax, Self.bytesMax))
     }
 
-    private var inFlight: Int { Int(sent - taken) }
+    private var inFlightBytes: Int { Int(sent - taken) }
 
-    package var pieceBytes: Int { limit / 2 }
+    package var pieceBytesMax: Int { windowBytes / 2 }
 
     /// Whether this many more bytes may be sent now.
-    package func admits(_ bytes: Int) -> Bool { inFlight + bytes <= limit || inFlight < Self.ackIntervalBytes }
+    package func hasRoom(_ bytes: Int) -> Bool { inFlightBytes + bytes <= windowBytes || inFlightBytes < Self.ackIntervalBytes }
 
     package mutating func sent(_ bytes: Int, nowMs: Int) {
         // After an idle period, earlier measurements say little about the link.
-        if inFlight == 0, nowMs - lastTakenMs > goalMs { limit = Self.bytesMin }
+        if inFlightBytes == 0, nowMs - lastConsumedMs > targetTransitMs { windowBytes = Self.bytesMin }
         sent += UInt64(bytes)
-        peakBytes = max(peakBytes, inFlight)
-        if round == nil { round = (sent, nowMs) }
+        peakInFlightBytes = max(peakInFlightBytes, inFlightBytes)
+        if transitMeasurement == nil { transitMeasurement = (sent, nowMs) }
     }
 
     /// The slave has consumed `total` bytes so far. Returns false if that is more than was sent.
     package mutating func taken(upTo total: UInt64, nowMs: Int) -> Bool {
         guard total <= sent else { return false }
         guard total > taken else { return true }
-        (taken, lastTakenMs) = (total, nowMs)
-        guard let round, round.end <= taken else { return true }
-        let fitting = limit * goalMs / max(1, nowMs - round.beganMs)
+        (taken, lastConsumedMs) = (total, nowMs)
+        guard let transitMeasurement, transitMeasurement.end <= taken else { return true }
+        let fitting = windowBytes * targetTransitMs / max(1, nowMs - transitMeasurement.beganMs)
         // Cap growth by the peak in flight: a mostly unused window is no evidence that the link can carry more.
-        limit = min(max(fitting, limit / 2), limit * 2, peakBytes * 4, bytesMax)
-        limit = max(limit, Self.bytesMin)
-        (self.round, peakBytes) = (nil, inFlight)
+        windowBytes = min(max(fitting, windowBytes / 2), windowBytes * 2, peakInFlightBytes * 4, bytesMax)
+        windowBytes = max(windowBytes, Self.bytesMin)
+        (self.transitMeasurement, peakInFlightBytes) = (nil, inFlightBytes)
         return true
     }
 }

@@ -3,22 +3,22 @@ import ClusterModel
 extension Frame {
     /// The maximum frame size. A larger event is split over several frames.
     package static let bytesMax = 1 << 20
-    static let nodesMax = 1000
-    static let membersBytesMax = 256 << 10
+    static let heartbeatNodesMax = 1000
+    static let memberListBytesMax = 256 << 10
     /// The maximum number of writers in a `resume` frame. A log with more changes of master sends only the latest.
-    package static let writersMax = 4096
+    package static let resumeWritersMax = 4096
     /// The maximum event bytes compressed at once. Compressing this much blocks the node for about ten milliseconds.
     static let compressedEventBytesMax = 256 << 10
     package static let snapshotPieceBytesMax = 256 << 10
     /// The size of the frame header: the length and the kind.
-    static let headBytes = 5
+    static let headerBytes = 5
 
     enum Kind: UInt8 {
         case challenge = 1
         case hello, welcome, refused, resume, events, gone, heartbeat, ack, packedEvents, committed, snapshotWanted, snapshotQueued, snapshotData,
             snapshotDone, readIndex, readAnswer, ask, response, requestFailed, resumeAt, members, moreEvents, packedMoreEvents, profile
 
-        var isLog: Bool { self == .events || self == .moreEvents || isCompressedLog }
+        var carriesLogEvents: Bool { self == .events || self == .moreEvents || isCompressedLog }
         var isCompressedLog: Bool { self == .packedEvents || self == .packedMoreEvents }
     }
 
@@ -28,7 +28,7 @@ extension Frame {
         if case .moreEvents(let events) = self { return Frame.append(.moreEvents, events, to: &out) }
         if case .snapshotData(let piece) = self { return Frame.append(.snapshotData, piece, to: &out) }
         var writer = ByteWriter()
-        let kind = write(&writer)
+        let kind = writePayload(&writer)
         Frame.append(kind, writer.bytes, to: &out)
     }
 
@@ -38,43 +38,43 @@ extension Frame {
         out.append(contentsOf: fields)
     }
 
-    private func write(_ w: inout ByteWriter) -> Kind {
+    private func writePayload(_ w: inout ByteWriter) -> Kind {
         switch self {
         case .challenge(let value):
-            w.string(value.cluster)
-            w.number(value.master.rawValue)
-            w.number(value.epoch.rawValue)
-            w.number(UInt8(value.secured ? 1 : 0))
-            w.string(value.nonce)
+            w.writeString(value.clusterName)
+            w.writeInteger(value.master.rawValue)
+            w.writeInteger(value.epoch.rawValue)
+            w.writeInteger(UInt8(value.requiresSecret ? 1 : 0))
+            w.writeString(value.nonce)
             return .challenge
         case .hello(let value):
-            for text in [value.cluster, value.uuid, value.address] { w.string(text) }
-            w.number(value.id)
-            w.string(value.nonce)
-            w.string(value.proof)
-            w.number(UInt8(value.isWitness ? 1 : 0))
+            for text in [value.clusterName, value.uuid, value.address] { w.writeString(text) }
+            w.writeInteger(value.id)
+            w.writeString(value.nonce)
+            w.writeString(value.proof)
+            w.writeInteger(UInt8(value.isWitness ? 1 : 0))
             return .hello
         case .welcome(let value):
-            w.number(value.id.rawValue)
-            w.string(value.proof)
+            w.writeInteger(value.id.rawValue)
+            w.writeString(value.proof)
             return .welcome
         case .refused(let value):
-            w.number(value.reason.rawValue)
-            w.string(value.explanation)
-            w.string(value.master)
+            w.writeInteger(value.reason.rawValue)
+            w.writeString(value.explanation)
+            w.writeString(value.masterAddress)
             return .refused
         case .resume(let ends):
-            w.number(UInt32(ends.count))
-            for end in ends { w.position(Position(end)) }
+            w.writeInteger(UInt32(ends.count))
+            for end in ends { w.writePosition(Position(end)) }
             return .resume
         case .resumeAt(let position):
-            w.position(position)
+            w.writePosition(position)
             return .resumeAt
         case .members(let text):
-            w.string(text)
+            w.writeString(text)
             return .members
         case .profile(let profile):
-            w.rows(profile.rows)
+            w.writeRows(profile.wireRows)
             return .profile
         case .events(let events):
             w.bytes = events
@@ -83,62 +83,62 @@ extension Frame {
             w.bytes = events
             return .moreEvents
         case .packedEvents(let count, let isMore, let bytes):
-            w.number(count)
+            w.writeInteger(count)
             w.bytes += bytes
             return isMore ? .packedMoreEvents : .packedEvents
         case .gone(let explanation):
-            w.string(explanation)
+            w.writeString(explanation)
             return .gone
         case .heartbeat(let value):
-            w.position(value.position)
-            w.commitment(value.committed)
-            w.number(value.number)
-            w.number(value.clockMs)
-            w.number(UInt32(value.nodes.count))
-            for node in value.nodes { w.node(node) }
+            w.writePosition(value.position)
+            w.writeCommitLimit(value.commitLimit)
+            w.writeInteger(value.number)
+            w.writeInteger(value.clockMs)
+            w.writeInteger(UInt32(value.nodes.count))
+            for node in value.nodes { w.writeNodeStatus(node) }
             return .heartbeat
         case .ack(let value):
-            w.position(value.received)
-            w.position(value.applied)
-            w.string(value.cause.map { "\(value.state) \($0)" } ?? "\(value.state)")
-            w.number(value.heartbeat)
-            w.string(value.members)
-            w.number(value.taken)
+            w.writePosition(value.received)
+            w.writePosition(value.applied)
+            w.writeString(value.cause.map { "\(value.state) \($0)" } ?? "\(value.state)")
+            w.writeInteger(value.lastHeartbeatNumber)
+            w.writeString(value.memberListStamp)
+            w.writeInteger(value.consumedBytes)
             return .ack
         case .readIndex(let number):
-            w.number(number)
+            w.writeInteger(number)
             return .readIndex
         case .readAnswer(let number, let position, let refusal):
-            w.number(number)
-            w.position(position)
-            w.string(refusal)
+            w.writeInteger(number)
+            w.writePosition(position)
+            w.writeString(refusal)
             return .readAnswer
         case .committed(let commitment):
-            w.commitment(commitment)
+            w.writeCommitLimit(commitment)
             return .committed
         case .snapshotWanted(let kind):
             // A physical request has no field, for compatibility with versions that know only that kind.
-            if kind != .physical { w.number(kind.rawValue) }
+            if kind != .physical { w.writeInteger(kind.rawValue) }
             return .snapshotWanted
         case .snapshotQueued(let ahead):
-            w.number(ahead)
+            w.writeInteger(ahead)
             return .snapshotQueued
         case .snapshotData(let piece):
             w.bytes = piece
             return .snapshotData
         case .snapshotDone(let value):
-            w.number(value.bytes)
-            w.string(value.digest)
-            w.position(value.position)
+            w.writeInteger(value.bytes)
+            w.writeString(value.digest)
+            w.writePosition(value.position)
             return .snapshotDone
         case .ask(let fields):
-            w.fields(fields)
+            w.writeFields(fields)
             return .ask
         case .response(let rows):
-            w.rows(rows)
+            w.writeRows(rows)
             return .response
         case .requestFailed(let fields):
-            w.fields(fields)
+            w.writeFields(fields)
             return .requestFailed
         }
     }
@@ -151,51 +151,51 @@ extension Frame {
         if kind == .snapshotData { return bytes.count <= snapshotPieceBytesMax ? .snapshotData(Array(bytes)) : nil }
         var r = ByteReader(bytes)
         if kind.isCompressedLog {
-            guard let count = r.number(UInt32.self), count <= compressedEventBytesMax else { return nil }
+            guard let count = r.readInteger(UInt32.self), count <= compressedEventBytesMax else { return nil }
             return .packedEvents(count: count, isMore: kind == .packedMoreEvents, Array(bytes[MemoryLayout<UInt32>.size...]))
         }
-        guard let frame = read(kind, &r), r.isAtEnd else { return nil }
+        guard let frame = readPayload(kind, &r), r.isAtEnd else { return nil }
         return frame
     }
 
-    private static func read(_ kind: Kind, _ r: inout ByteReader) -> Frame? {
+    private static func readPayload(_ kind: Kind, _ r: inout ByteReader) -> Frame? {
         switch kind {
         case .challenge:
-            guard let cluster = r.string(), let master = r.number(UInt32.self).flatMap(NodeID.init(rawValue:)), let epoch = r.number(UInt64.self),
-                let secured = r.number(UInt8.self), let nonce = r.bytes(max: 64)
+            guard let cluster = r.readString(), let master = r.readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let epoch = r.readInteger(UInt64.self),
+                let secured = r.readInteger(UInt8.self), let nonce = r.readBytes(max: 64)
             else { return nil }
             return .challenge(Challenge(cluster: cluster, master: master, epoch: Epoch(rawValue: epoch), secured: secured != 0, nonce: nonce))
         case .hello:
-            guard let cluster = r.string(), let uuid = r.string(max: 64), let address = r.string(), let id = r.number(UInt32.self),
-                let nonce = r.bytes(max: 64), let proof = r.bytes(max: 64), let isWitness = r.number(UInt8.self)
+            guard let cluster = r.readString(), let uuid = r.readString(max: 64), let address = r.readString(), let id = r.readInteger(UInt32.self),
+                let nonce = r.readBytes(max: 64), let proof = r.readBytes(max: 64), let isWitness = r.readInteger(UInt8.self)
             else { return nil }
             return .hello(Hello(cluster: cluster, uuid: uuid, id: id, address: address, nonce: nonce, proof: proof, isWitness: isWitness != 0))
         case .welcome:
-            guard let id = r.number(UInt32.self).flatMap(NodeID.init(rawValue:)), let proof = r.bytes(max: 64) else { return nil }
+            guard let id = r.readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let proof = r.readBytes(max: 64) else { return nil }
             return .welcome(Welcome(id: id, proof: proof))
         case .refused:
-            guard let reason = r.number(UInt8.self).flatMap(LinkRefusal.Reason.init(rawValue:)), let explanation = r.string(max: 4096),
-                let master = r.string()
+            guard let reason = r.readInteger(UInt8.self).flatMap(LinkRefusal.Reason.init(rawValue:)), let explanation = r.readString(max: 4096),
+                let master = r.readString()
             else { return nil }
             return .refused(LinkRefusal(reason, explanation, master: master))
-        case .resume: return r.ends().map { .resume($0) }
-        case .resumeAt: return r.position().map { .resumeAt($0) }
-        case .profile: return r.rows().map { .profile(NodeProfile(rows: $0)) }
-        case .members: return r.string(max: membersBytesMax).map { .members($0) }
+        case .resume: return r.readGTIDList().map { .resume($0) }
+        case .resumeAt: return r.readPosition().map { .resumeAt($0) }
+        case .profile: return r.readRows().map { .profile(NodeProfile(rows: $0)) }
+        case .members: return r.readString(max: memberListBytesMax).map { .members($0) }
         case .events, .moreEvents, .packedEvents, .packedMoreEvents, .snapshotData: return nil
-        case .readIndex: return r.number(UInt64.self).map { .readIndex($0) }
+        case .readIndex: return r.readInteger(UInt64.self).map { .readIndex($0) }
         case .readAnswer:
-            guard let number = r.number(UInt64.self), let position = r.position(), let refusal = r.string(max: 4096) else { return nil }
+            guard let number = r.readInteger(UInt64.self), let position = r.readPosition(), let refusal = r.readString(max: 4096) else { return nil }
             return .readAnswer(number, position, refusal: refusal)
-        case .committed: return r.commitment().map { .committed($0) }
-        case .ask: return r.fields().map { .ask($0) }
-        case .response: return r.rows().map { .response($0) }
-        case .requestFailed: return r.fields().map { .requestFailed($0) }
-        case .gone: return r.string(max: 4096).map { .gone($0) }
+        case .committed: return r.readCommitLimit().map { .committed($0) }
+        case .ask: return r.readFields().map { .ask($0) }
+        case .response: return r.readRows().map { .response($0) }
+        case .requestFailed: return r.readFields().map { .requestFailed($0) }
+        case .gone: return r.readString(max: 4096).map { .gone($0) }
         case .heartbeat: return heartbeat(&r)
         case .ack:
-            guard let received = r.position(), let applied = r.position(), let state = r.string(), let heartbeat = r.number(UInt64.self),
-                let members = r.string(), let taken = r.number(UInt64.self)
+            guard let received = r.readPosition(), let applied = r.readPosition(), let state = r.readString(), let heartbeat = r.readInteger(UInt64.self),
+                let members = r.readString(), let taken = r.readInteger(UInt64.self)
             else { return nil }
             let name = state.prefix { $0 != " " }
             let cause = name.endIndex == state.endIndex ? nil : String(state[name.endIndex...].dropFirst())
@@ -205,10 +205,10 @@ extension Frame {
                     members: members, taken: taken))
         case .snapshotWanted:
             if r.isAtEnd { return .snapshotWanted(.physical) }
-            return r.number(UInt8.self).flatMap(SnapshotKind.init(rawValue:)).map { .snapshotWanted($0) }
-        case .snapshotQueued: return r.number(UInt32.self).map { .snapshotQueued(ahead: $0) }
+            return r.readInteger(UInt8.self).flatMap(SnapshotKind.init(rawValue:)).map { .snapshotWanted($0) }
+        case .snapshotQueued: return r.readInteger(UInt32.self).map { .snapshotQueued(ahead: $0) }
         case .snapshotDone:
-            guard let bytes = r.number(UInt64.self), let digest = r.bytes(max: 16), digest.count == 16, let position = r.position() else {
+            guard let bytes = r.readInteger(UInt64.self), let digest = r.readBytes(max: 16), digest.count == 16, let position = r.readPosition() else {
                 return nil
             }
             return .snapshotDone(SnapshotDone(bytes: bytes, digest: digest, position: position))
@@ -216,13 +216,13 @@ extension Frame {
     }
 
     private static func heartbeat(_ r: inout ByteReader) -> Frame? {
-        guard let position = r.position(), let committed = r.commitment(), let number = r.number(UInt64.self), let clock = r.number(UInt64.self),
-            let count = r.number(UInt32.self),
-            count <= nodesMax
+        guard let position = r.readPosition(), let committed = r.readCommitLimit(), let number = r.readInteger(UInt64.self), let clock = r.readInteger(UInt64.self),
+            let count = r.readInteger(UInt32.self),
+            count <= heartbeatNodesMax
         else { return nil }
         var nodes: [NodeStatus] = []
         for _ in 0..<count {
-            guard let node = r.node() else { return nil }
+            guard let node = r.readNodeStatus() else { return nil }
             nodes.append(node)
         }
         return .heartbeat(Heartbeat(position: position, committed: committed, number: number, clockMs: clock, nodes: nodes))
@@ -230,50 +230,50 @@ extension Frame {
 }
 
 extension ByteWriter {
-    fileprivate mutating func commitment(_ commitment: CommitLimit) {
+    fileprivate mutating func writeCommitLimit(_ commitment: CommitLimit) {
         switch commitment {
-        case .all: number(UInt8(0))
+        case .all: writeInteger(UInt8(0))
         case .upTo(let position):
-            number(UInt8(1))
-            self.position(position)
+            writeInteger(UInt8(1))
+            self.writePosition(position)
         }
     }
 
-    fileprivate mutating func node(_ node: NodeStatus) {
-        number(node.id.rawValue)
-        string(node.role.rawValue)
-        string(node.address)
-        string(node.state.description)
-        position(node.received)
-        position(node.applied)
-        number(Int64(node.lagMs ?? -1))
-        number(Int64(node.lastSeenMs ?? -1))
+    fileprivate mutating func writeNodeStatus(_ node: NodeStatus) {
+        writeInteger(node.id.rawValue)
+        writeString(node.role.rawValue)
+        writeString(node.address)
+        writeString(node.state.description)
+        writePosition(node.receivedPosition)
+        writePosition(node.appliedPosition)
+        writeInteger(Int64(node.lagMs ?? -1))
+        writeInteger(Int64(node.lastSeenMs ?? -1))
     }
 }
 
 extension ByteReader {
-    fileprivate mutating func ends() -> [GTID]? {
-        guard let count = number(UInt32.self), count <= Frame.writersMax else { return nil }
+    fileprivate mutating func readGTIDList() -> [GTID]? {
+        guard let count = readInteger(UInt32.self), count <= Frame.resumeWritersMax else { return nil }
         var ends: [GTID] = []
         for _ in 0..<count {
-            guard let gtid = position()?.gtid else { return nil }
+            guard let gtid = readPosition()?.gtid else { return nil }
             ends.append(gtid)
         }
         return ends
     }
 
-    fileprivate mutating func commitment() -> CommitLimit? {
-        switch number(UInt8.self) {
+    fileprivate mutating func readCommitLimit() -> CommitLimit? {
+        switch readInteger(UInt8.self) {
         case 0: .all
-        case 1: position().map { .upTo($0) }
+        case 1: readPosition().map { .upTo($0) }
         default: nil
         }
     }
 
-    fileprivate mutating func node() -> NodeStatus? {
-        guard let id = number(UInt32.self).flatMap(NodeID.init(rawValue:)), let role = string().flatMap(NodeKind.init(rawValue:)),
-            let address = string(),
-            let state = string(), let received = position(), let applied = position(), let lag = number(Int64.self), let seen = number(Int64.self)
+    fileprivate mutating func readNodeStatus() -> NodeStatus? {
+        guard let id = readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let role = readString().flatMap(NodeKind.init(rawValue:)),
+            let address = readString(),
+            let state = readString(), let received = readPosition(), let applied = readPosition(), let lag = readInteger(Int64.self), let seen = readInteger(Int64.self)
         else { return nil }
         return NodeStatus(
             id: id, role: role, address: address, state: MemberState(name: state), received: received, applied: applied,
@@ -285,40 +285,40 @@ extension ByteReader {
 /// Splits a link's byte stream into frames.
 package struct FrameReader: Sendable {
     private var buffer: [UInt8] = []
-    private var start = 0
+    private var readOffset = 0
     /// The total size of all events frames read so far.
-    package private(set) var logBytes: UInt64 = 0
+    package private(set) var logBytesRead: UInt64 = 0
 
     package init() {}
 
     /// The number of buffered bytes that do not form a complete frame yet.
-    package var pendingBytes: Int { buffer.count - start }
+    package var pendingBytes: Int { buffer.count - readOffset }
 
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
-        if start == buffer.count {
+        if readOffset == buffer.count {
             buffer.removeAll(keepingCapacity: buffer.capacity <= 1 << 20)
-            start = 0
-        } else if start > 1 << 16, start > buffer.count / 2 {
-            buffer.removeSubrange(..<start)
-            start = 0
+            readOffset = 0
+        } else if readOffset > 1 << 16, readOffset > buffer.count / 2 {
+            buffer.removeSubrange(..<readOffset)
+            readOffset = 0
         }
         buffer.append(contentsOf: bytes)
     }
 
     /// Returns the next complete frame, or nil if more input is needed. Throws if the peer violates the protocol.
     package mutating func next() throws(LinkRefusal) -> Frame? {
-        guard pendingBytes >= Frame.headBytes else { return nil }
+        guard pendingBytes >= Frame.headerBytes else { return nil }
         let (count, kind) = buffer.withUnsafeBytes {
-            (Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: start, as: UInt32.self))), $0[start + 4])
+            (Int(UInt32(littleEndian: $0.loadUnaligned(fromByteOffset: readOffset, as: UInt32.self))), $0[readOffset + 4])
         }
         guard count >= 1, count <= Frame.bytesMax else {
             throw LinkRefusal(.badFrame, "a frame of \(count) bytes and kind \(kind) is not valid in this version of ddbnode")
         }
         guard pendingBytes >= 4 + count else { return nil }
-        let fields = (start + 5)..<(start + 4 + count)
+        let fields = (readOffset + 5)..<(readOffset + 4 + count)
         let frame = buffer.withUnsafeBytes { Frame.decode(kind: kind, UnsafeRawBufferPointer(rebasing: $0[fields])) }
-        start += 4 + count
-        if Frame.Kind(rawValue: kind)?.isLog ?? false { logBytes += UInt64(4 + count) }
+        readOffset += 4 + count
+        if Frame.Kind(rawValue: kind)?.carriesLogEvents ?? false { logBytesRead += UInt64(4 + count) }
         if let frame { return frame }
         // Recognize an ack from a build before commit 0543cd3, which lacks the last field, in order to report the version mismatch.
         let padded = Array(buffer[fields]) + [UInt8](repeating: 0, count: MemoryLayout<UInt64>.size)

@@ -70,38 +70,38 @@ package enum Frame: Equatable, Sendable {
     case requestFailed([String?])
 
     package struct Challenge: Equatable, Sendable {
-        package var cluster: String
+        package var clusterName: String
         package var master: NodeID
         package var epoch: Epoch
         /// Whether the master has a cluster secret and requires a proof.
-        package var secured: Bool
+        package var requiresSecret: Bool
         /// 32 random bytes, then the UUID of the master's data directory. Earlier releases omit the UUID and treat it as more random bytes.
         package var nonce: [UInt8]
 
-        private static let randomBytes = 32
+        private static let nonceRandomBytes = 32
         private static let uuidBytesMax = 32
 
         /// - Parameter uuid: Omitted if it is too long, which a node's UUID never is.
         static func nonce(_ random: [UInt8], uuid: String) -> [UInt8] {
-            uuid.utf8.count <= uuidBytesMax && random.count == randomBytes ? random + Array(uuid.utf8) : random
+            uuid.utf8.count <= uuidBytesMax && random.count == nonceRandomBytes ? random + Array(uuid.utf8) : random
         }
 
         /// The UUID of the master's data directory, or nil if the master did not send it.
         package var uuid: String? {
-            nonce.count > Self.randomBytes ? String(decoding: nonce[Self.randomBytes...], as: UTF8.self) : nil
+            nonce.count > Self.nonceRandomBytes ? String(decoding: nonce[Self.nonceRandomBytes...], as: UTF8.self) : nil
         }
 
         package init(cluster: String, master: NodeID, epoch: Epoch, secured: Bool, nonce: [UInt8]) {
-            self.cluster = cluster
+            self.clusterName = cluster
             self.master = master
             self.epoch = epoch
-            self.secured = secured
+            self.requiresSecret = secured
             self.nonce = nonce
         }
     }
 
     package struct Hello: Equatable, Sendable {
-        package var cluster: String
+        package var clusterName: String
         /// Generated once with the node's data directory. Identifies the node when it reconnects.
         package var uuid: String
         /// The ID that the node has or requests; 0 asks the master to assign one.
@@ -117,7 +117,7 @@ package enum Frame: Equatable, Sendable {
             cluster: String, uuid: String, id: UInt32, address: String, nonce: [UInt8], proof: [UInt8], isWitness: Bool = false
         ) {
             self.isWitness = isWitness
-            self.cluster = cluster
+            self.clusterName = cluster
             self.uuid = uuid
             self.id = id
             self.address = address
@@ -138,7 +138,7 @@ package enum Frame: Equatable, Sendable {
 
     package struct Heartbeat: Equatable, Sendable {
         package var position: Position
-        package var committed: CommitLimit
+        package var commitLimit: CommitLimit
         /// The heartbeat's sequence number. An ack reports the last one received.
         package var number: UInt64
         /// The master's clock, in milliseconds since 1970. Only differences are meaningful.
@@ -148,7 +148,7 @@ package enum Frame: Equatable, Sendable {
         package init(position: Position, committed: CommitLimit, number: UInt64, clockMs: UInt64, nodes: [NodeStatus]) {
             self.position = position
             self.number = number
-            self.committed = committed
+            self.commitLimit = committed
             self.clockMs = clockMs
             self.nodes = nodes
         }
@@ -163,19 +163,19 @@ package enum Frame: Equatable, Sendable {
         package var state: MemberState
         /// The reason for the state, such as the error of a database that cannot apply the log.
         package var cause: String?
-        package var heartbeat: UInt64
+        package var lastHeartbeatNumber: UInt64
         /// Identifies the member list that the slave has stored.
-        package var members: String
+        package var memberListStamp: String
         /// The total bytes of events frames that the slave has consumed on this link, for flow control. See `FlowControlWindow`.
-        package var taken: UInt64
+        package var consumedBytes: UInt64
 
         package init(
             received: Position, applied: Position, state: MemberState, cause: String? = nil, heartbeat: UInt64, members: String = "",
             taken: UInt64 = 0
         ) {
-            self.taken = taken
-            self.heartbeat = heartbeat
-            self.members = members
+            self.consumedBytes = taken
+            self.lastHeartbeatNumber = heartbeat
+            self.memberListStamp = members
             self.received = received
             self.applied = applied
             (self.state, self.cause) = (state, cause)
@@ -220,16 +220,16 @@ package struct LinkRefusal: Error, Equatable, Sendable {
     /// The message for the operator.
     package let explanation: String
     /// For `notMaster`, the master's address as `host:port` if it is known. Otherwise empty.
-    package let master: String
+    package let masterAddress: String
 
     /// The refusal of a plaintext connection, sent to nodes without the cluster secret and to earlier versions.
-    package static let plain = LinkRefusal(
+    package static let tlsRequired = LinkRefusal(
         .secretMissing,
         "this cluster requires TLS and the cluster secret; a ddbnode build older than 0543cd3 has no TLS: stop all nodes to upgrade it")
 
     package init(_ reason: Reason, _ explanation: String, master: String = "") {
         self.reason = reason
         self.explanation = explanation
-        self.master = master
+        self.masterAddress = master
     }
 }

@@ -3,15 +3,15 @@ package import ClusterModel
 /// Measures replication lag from the times at which the master reached each position, sampled to bound memory use.
 package struct LagTracker: Sendable {
     private static let samplesMax = 1024
-    private static let everyMs = 10
+    private static let sampleIntervalMs = 10
 
     private var samples: [(position: Position, atMs: Int)] = []
 
     package init() {}
 
-    package mutating func passed(_ position: Position, nowMs: Int) {
+    package mutating func recordMasterPosition(_ position: Position, nowMs: Int) {
         if let last = samples.last {
-            guard last.position < position, nowMs - last.atMs >= Self.everyMs else { return }
+            guard last.position < position, nowMs - last.atMs >= Self.sampleIntervalMs else { return }
         }
         samples.append((position, nowMs))
         guard samples.count > Self.samplesMax else { return }
@@ -29,7 +29,7 @@ package struct LagTracker: Sendable {
     }
 
     /// Discards the samples that every slave has applied.
-    package mutating func applied(byAll position: Position) {
+    package mutating func discardSamples(byAll position: Position) {
         guard let keep = samples.firstIndex(where: { position < $0.position }) else { return samples.removeAll() }
         if keep > 0 { samples.removeFirst(keep) }
     }

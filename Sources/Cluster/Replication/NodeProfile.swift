@@ -10,24 +10,24 @@ package struct ProtocolVersion: Comparable, Hashable, Sendable {
     /// The protocol of release 0.1.0 (commit 0543cd3), whose hello contains no version.
     package static let initial: ProtocolVersion = ProtocolVersion(1)
     /// Release 0.2.0 adds the `profile` frame.
-    package static let profiles: ProtocolVersion = ProtocolVersion(2)
+    package static let withProfiles: ProtocolVersion = ProtocolVersion(2)
 
     /// The range that this release speaks.
-    package static let oldest: ProtocolVersion = initial
-    package static let newest: ProtocolVersion = profiles
+    package static let oldestSupported: ProtocolVersion = initial
+    package static let newestSupported: ProtocolVersion = withProfiles
 
     package static func < (a: ProtocolVersion, b: ProtocolVersion) -> Bool { a.number < b.number }
 }
 
 extension Frame.Hello {
-    private static let randomBytes = 32
+    private static let nonceRandomBytes = 32
 
     /// Appends the supported versions to the random bytes. Protocol version 1 treats all of it as the nonce, so its proof covers the versions too.
-    package static func nonce(_ random: [UInt8]) -> [UInt8] { random + [ProtocolVersion.newest.number, ProtocolVersion.oldest.number] }
+    package static func nonce(_ random: [UInt8]) -> [UInt8] { random + [ProtocolVersion.newestSupported.number, ProtocolVersion.oldestSupported.number] }
 
-    package var versions: (oldest: ProtocolVersion, newest: ProtocolVersion) {
-        guard nonce.count >= Self.randomBytes + 2 else { return (.initial, .initial) }
-        return (ProtocolVersion(nonce[Self.randomBytes + 1]), ProtocolVersion(nonce[Self.randomBytes]))
+    package var supportedVersions: (oldest: ProtocolVersion, newest: ProtocolVersion) {
+        guard nonce.count >= Self.nonceRandomBytes + 2 else { return (.initial, .initial) }
+        return (ProtocolVersion(nonce[Self.nonceRandomBytes + 1]), ProtocolVersion(nonce[Self.nonceRandomBytes]))
     }
 }
 
@@ -35,46 +35,46 @@ extension Frame.Hello {
 ///
 /// The wire format is rows of name and value. A reader ignores names that it does not know, so a later release can add some.
 package struct NodeProfile: Equatable, Sendable {
-    private static let layoutPrefix = "layout."
+    private static let sharedSettingPrefix = "layout."
     private static let problemCharactersMax = 4000
 
     /// The newest version that the sender speaks.
-    package var version: ProtocolVersion = .newest
+    package var version: ProtocolVersion = .newestSupported
     /// The newest version that every member is known to speak. Only a master sets it.
     package var clusterVersion: ProtocolVersion?
     /// The server settings that must be equal on all nodes, by name. It is empty until the sender's database has been up.
-    package var layout: [String: String] = [:]
+    package var sharedSettings: [String: String] = [:]
     /// Problem descriptions for `health`, or nil if there are none. A slave reports its own problems, a master those of the whole cluster.
-    package var problem: String?
+    package var healthProblem: String?
 
     package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
-        (self.layout, self.clusterVersion) = (layout, clusterVersion)
-        self.problem = problem.map { String($0.prefix(Self.problemCharactersMax)) }
+        (self.sharedSettings, self.clusterVersion) = (layout, clusterVersion)
+        self.healthProblem = problem.map { String($0.prefix(Self.problemCharactersMax)) }
     }
 
     init(rows: [[String?]]) {
         for row in rows {
             guard row.count == 2, let name = row[0], let value = row[1] else { continue }
             switch name {
-            case "protocol": version = UInt8(value).map(ProtocolVersion.init) ?? .profiles
+            case "protocol": version = UInt8(value).map(ProtocolVersion.init) ?? .withProfiles
             case "protocol.cluster": clusterVersion = UInt8(value).map(ProtocolVersion.init)
-            case "problem": problem = value
-            default: if name.hasPrefix(Self.layoutPrefix) { layout[String(name.dropFirst(Self.layoutPrefix.count))] = value }
+            case "problem": healthProblem = value
+            default: if name.hasPrefix(Self.sharedSettingPrefix) { sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value }
             }
         }
     }
 
-    var rows: [[String?]] {
+    var wireRows: [[String?]] {
         let fixed: [[String?]] = [
-            ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", problem],
+            ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", healthProblem],
         ]
-        return fixed.filter { $0[1] != nil } + layout.sorted { $0.key < $1.key }.map { [Self.layoutPrefix + $0.key, $0.value] }
+        return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
     }
 
     /// Returns the reason that a master with this profile must refuse the slave, or nil if the `sharedSettings` known to both agree.
     func refusal(of slave: NodeProfile) -> LinkRefusal? {
-        let differences = layout.sorted { $0.key < $1.key }.compactMap { name, value in
-            slave.layout[name].flatMap { $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master" }
+        let differences = sharedSettings.sorted { $0.key < $1.key }.compactMap { name, value in
+            slave.sharedSettings[name].flatMap { $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master" }
         }
         guard !differences.isEmpty else { return nil }
         let advice = "give the slave's server the master's settings, and empty its data directory if its files were created with others"

@@ -3,10 +3,10 @@ package import ClusterModel
 
 /// The binlog coordinates at which the transactions that await a semi-sync ack end, oldest first.
 package struct PendingSemiSyncAcks: Sendable {
-    private var file: [UInt8] = []
+    private var binlogFileName: [UInt8] = []
     private var offset: UInt64 = 0
-    private var waiting: [(position: Position, place: BinlogCoordinates)] = []
-    private var released = 0
+    private var waitingCommits: [(position: Position, place: BinlogCoordinates)] = []
+    private var releasedCount = 0
 
     package init() {}
 
@@ -14,12 +14,12 @@ package struct PendingSemiSyncAcks: Sendable {
     package mutating func reset() { self = PendingSemiSyncAcks() }
 
     /// Tracks the binlog file and offset. `event` must be exactly as the database sent it.
-    package mutating func passed(_ event: UnsafeRawBufferPointer) {
+    package mutating func trackEvent(_ event: UnsafeRawBufferPointer) {
         guard let header = EventHeader(event) else { return }
         if header.type == .rotate {
             // Strip the 4-byte checksum from the file name. A rotate event has one even before checksums are negotiated.
             let name = event.dropFirst(EventHeader.byteCount + 8).dropLast(4)
-            file = Array(name)
+            binlogFileName = Array(name)
             offset = 0
         } else if header.endPosition != 0 {
             // An event carries only the low 32 bits of the offset, but a single transaction can make a file larger than that.
@@ -33,21 +33,21 @@ package struct PendingSemiSyncAcks: Sendable {
     }
 
     /// The coordinates just after the last event.
-    package var place: BinlogCoordinates { BinlogCoordinates(file: file, offset: offset) }
+    package var coordinates: BinlogCoordinates { BinlogCoordinates(file: binlogFileName, offset: offset) }
 
     /// Records that the transaction that ends at the current coordinates awaits an ack.
-    package mutating func waits(_ position: Position) { waiting.append((position, place)) }
+    package mutating func addWaitingCommit(_ position: Position) { waitingCommits.append((position, coordinates)) }
 
     /// Returns the coordinates to acknowledge now that a quorum stores everything up to `position`, or nil if that releases no commit.
     package mutating func release(upTo position: Position) -> BinlogCoordinates? {
         var last: BinlogCoordinates?
-        while released < waiting.count, waiting[released].position <= position {
-            last = waiting[released].place
-            released += 1
+        while releasedCount < waitingCommits.count, waitingCommits[releasedCount].position <= position {
+            last = waitingCommits[releasedCount].place
+            releasedCount += 1
         }
-        if released == waiting.count || released > 1024 {
-            waiting.removeFirst(released)
-            released = 0
+        if releasedCount == waitingCommits.count || releasedCount > 1024 {
+            waitingCommits.removeFirst(releasedCount)
+            releasedCount = 0
         }
         return last
     }

@@ -8,7 +8,7 @@ package struct RPCServerMachine: Sendable {
     package enum Action: Equatable, Sendable {
         case send(Frame)
         /// Execute the request, then call `sendResponse`.
-        case answer([String?])
+        case executeRequest([String?])
         /// Send a snapshot of the database, then call `finishSnapshot` or `refuse`.
         case sendSnapshot(SnapshotKind)
         /// Close the connection after flushing pending output.
@@ -19,49 +19,49 @@ package struct RPCServerMachine: Sendable {
         case challenged
         case ready
         case answering
-        case giving
+        case sendingSnapshot
         case closed
     }
 
     private let identity: LinkIdentity
     private let challenge: Frame.Challenge
-    private let own: NodeID
+    private let ownID: NodeID
     private var state = State.challenged
     /// The client's identity, once it is authenticated.
-    package private(set) var peer: Frame.Hello?
+    package private(set) var clientHello: Frame.Hello?
     private var lastHeardMs: Int
     private let idleMsMax: Int
 
     /// `nonce` must be 32 random bytes that are used only for this connection. A client that is idle for `idleMsMax` is disconnected.
     package init(_ identity: LinkIdentity, own: NodeID, epoch: Epoch, nonce: [UInt8], idleMsMax: Int, nowMs: Int) {
         self.identity = identity.forPeerRPC
-        self.own = own
+        self.ownID = own
         self.idleMsMax = idleMsMax
-        challenge = identity.challenge(own, epoch, random: nonce)
+        challenge = identity.makeChallenge(own, epoch, random: nonce)
         lastHeardMs = nowMs
     }
 
-    package var opening: [Action] { [.send(.challenge(challenge))] }
+    package var initialActions: [Action] { [.send(.challenge(challenge))] }
 
     package mutating func received(_ frame: Frame, nowMs: Int) -> [Action] {
         lastHeardMs = nowMs
         switch (state, frame) {
         case (.closed, _): return []
         case (.challenged, .hello(let hello)):
-            guard hello.cluster == identity.cluster, hello.proof.isEmpty == (identity.prove == nil),
-                identity.equal(identity.slaveProof(challenge, hello), hello.proof)
+            guard hello.clusterName == identity.clusterName, hello.proof.isEmpty == (identity.computeProof == nil),
+                identity.constantTimeEquals(identity.slaveProof(challenge, hello), hello.proof)
             else { return refuse(LinkRefusal(.badProof, "the client node belongs to another cluster or lacks this cluster's secret")) }
             state = .ready
-            peer = hello
-            return [.send(.welcome(Frame.Welcome(id: own, proof: identity.masterProof(challenge, hello, id: own))))]
+            clientHello = hello
+            return [.send(.welcome(Frame.Welcome(id: ownID, proof: identity.masterProof(challenge, hello, id: ownID))))]
         case (.ready, .refused(let refusal)):
             state = .closed
             return [.close(refusal)]
         case (.ready, .ask(let fields)):
             state = .answering
-            return [.answer(fields)]
+            return [.executeRequest(fields)]
         case (.ready, .snapshotWanted(let kind)):
-            state = .giving
+            state = .sendingSnapshot
             return [.sendSnapshot(kind)]
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .refused), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
             (_, .moreEvents), (_, .packedEvents), (_, .gone), (_, .heartbeat),
@@ -73,7 +73,7 @@ package struct RPCServerMachine: Sendable {
         }
     }
 
-    package mutating func answered(_ frame: Frame, nowMs: Int) -> [Action] {
+    package mutating func sendResponse(_ frame: Frame, nowMs: Int) -> [Action] {
         guard state == .answering else { return [] }
         lastHeardMs = nowMs
         state = .ready
@@ -81,8 +81,8 @@ package struct RPCServerMachine: Sendable {
     }
 
     /// Call this once the whole snapshot was sent.
-    package mutating func given(_ done: Frame.SnapshotDone, nowMs: Int) -> [Action] {
-        guard state == .giving else { return [] }
+    package mutating func finishSnapshot(_ done: Frame.SnapshotDone, nowMs: Int) -> [Action] {
+        guard state == .sendingSnapshot else { return [] }
         lastHeardMs = nowMs
         state = .ready
         return [.send(.snapshotDone(done))]
@@ -94,7 +94,7 @@ package struct RPCServerMachine: Sendable {
     }
 
     /// Call this periodically.
-    package mutating func ticked(nowMs: Int) -> [Action] {
+    package mutating func checkIdleTimeout(nowMs: Int) -> [Action] {
         guard state == .challenged || state == .ready, nowMs - lastHeardMs > idleMsMax else { return [] }
         return refuse(LinkRefusal(.silent, "no request was received for \(nowMs - lastHeardMs) ms"))
     }
@@ -110,7 +110,7 @@ package struct RPCClientMachine: Sendable {
         /// The server is authenticated as the expected node, so `sendRequest` may be called.
         case ready
         /// A `response` or `requestFailed` frame for the last request.
-        case answered(Frame)
+        case responseReceived(Frame)
         case snapshot(SnapshotStep)
         case close(LinkRefusal)
     }
@@ -128,24 +128,24 @@ package struct RPCClientMachine: Sendable {
         case connected
         case greeted(Frame.Challenge, Frame.Hello)
         case ready
-        case asking
+        case awaitingResponse
         /// `bytes` is the amount of the snapshot received so far.
-        case taking(bytes: UInt64)
+        case receivingSnapshot(bytes: UInt64)
         case closed
     }
 
     private let identity: LinkIdentity
-    private let wanted: NodeID
-    private let wantedUUID: String?
+    private let expectedServerID: NodeID
+    private let expectedServerUUID: String?
     private var hello: Frame.Hello
     private var state = State.connected
 
     /// `wanted` and `uuid` are the expected server's ID and, if known, its data directory UUID. `hello` identifies the client; its nonce
     /// must be 32 random bytes that are used only for this connection.
     package init(_ identity: LinkIdentity, wanted: NodeID, uuid: String? = nil, hello: Frame.Hello) {
-        wantedUUID = uuid
+        expectedServerUUID = uuid
         self.identity = identity.forPeerRPC
-        self.wanted = wanted
+        self.expectedServerID = wanted
         self.hello = hello
     }
 
@@ -156,36 +156,36 @@ package struct RPCClientMachine: Sendable {
             state = .closed
             return [.close(refusal)]
         case (.connected, .challenge(let challenge)):
-            guard challenge.cluster == identity.cluster, challenge.secured == (identity.prove != nil) else {
+            guard challenge.clusterName == identity.clusterName, challenge.requiresSecret == (identity.computeProof != nil) else {
                 return refuse(LinkRefusal(.otherCluster, "the peer belongs to another cluster, or only one of the two nodes has a cluster secret"))
             }
             if identity.isOfEarlyRelease(challenge) { return refuse(.earlyRelease) }
-            guard challenge.master == wanted else {
-                return refuse(LinkRefusal(.idTaken, "expected node \(wanted) at that address, but found node \(challenge.master)"))
+            guard challenge.master == expectedServerID else {
+                return refuse(LinkRefusal(.idTaken, "expected node \(expectedServerID) at that address, but found node \(challenge.master)"))
             }
             // A different data directory under the expected ID is not that node, so accept no vote, snapshot or checksum from it.
             hello.proof = identity.slaveProof(challenge, hello)
-            if let wantedUUID, let uuid = challenge.uuid, uuid != wantedUUID {
+            if let expectedServerUUID, let uuid = challenge.uuid, uuid != expectedServerUUID {
                 // Send the authenticated hello anyway: the peer may be about to bootstrap a second cluster, and must learn that one exists.
-                let refusal = LinkRefusal(.idTaken, "another data directory claims to be node \(wanted): its uuid is \(uuid), not \(wantedUUID)")
+                let refusal = LinkRefusal(.idTaken, "another data directory claims to be node \(expectedServerID): its uuid is \(uuid), not \(expectedServerUUID)")
                 return [.send(.hello(hello))] + refuse(refusal)
             }
             state = .greeted(challenge, hello)
             return [.send(.hello(hello))]
         case (.greeted(let challenge, let hello), .welcome(let welcome)):
-            guard welcome.id == wanted, identity.equal(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
+            guard welcome.id == expectedServerID, identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
                 return refuse(LinkRefusal(.badProof, "the peer does not hold this cluster's secret"))
             }
             state = .ready
             return [.ready]
-        case (.asking, .response), (.asking, .requestFailed):
+        case (.awaitingResponse, .response), (.awaitingResponse, .requestFailed):
             state = .ready
-            return [.answered(frame)]
-        case (.taking, .snapshotQueued(let ahead)): return [.snapshot(.queued(ahead: Int(ahead)))]
-        case (.taking(let bytes), .snapshotData(let piece)):
-            state = .taking(bytes: bytes + UInt64(piece.count))
+            return [.responseReceived(frame)]
+        case (.receivingSnapshot, .snapshotQueued(let ahead)): return [.snapshot(.queued(ahead: Int(ahead)))]
+        case (.receivingSnapshot(let bytes), .snapshotData(let piece)):
+            state = .receivingSnapshot(bytes: bytes + UInt64(piece.count))
             return [.snapshot(.piece(piece))]
-        case (.taking(let bytes), .snapshotDone(let done)):
+        case (.receivingSnapshot(let bytes), .snapshotDone(let done)):
             guard done.bytes == bytes else { return refuse(LinkRefusal(.badStream, "received \(bytes) snapshot bytes, expected \(done.bytes)")) }
             state = .ready
             return [.snapshot(.done(done))]
@@ -200,17 +200,17 @@ package struct RPCClientMachine: Sendable {
     }
 
     /// The previous request must have received its response.
-    package mutating func ask(_ fields: [String?]) -> [Action] {
-        precondition(state != .asking, "one request at a time")
+    package mutating func sendRequest(_ fields: [String?]) -> [Action] {
+        precondition(state != .awaitingResponse, "one request at a time")
         guard state == .ready else { return [] }
-        state = .asking
+        state = .awaitingResponse
         return [.send(.ask(fields))]
     }
 
     /// Requests a snapshot of the peer's database.
     package mutating func requestSnapshot(_ kind: SnapshotKind) -> [Action] {
         guard state == .ready else { return [] }
-        state = .taking(bytes: 0)
+        state = .receivingSnapshot(bytes: 0)
         return [.send(.snapshotWanted(kind))]
     }
 

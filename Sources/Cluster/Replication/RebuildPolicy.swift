@@ -2,43 +2,43 @@ package import ClusterModel
 
 /// Decides whether a slave that cannot apply a transaction is rebuilt from a snapshot: at most once per transaction, and with backoff.
 package struct RebuildPolicy: Sendable {
-    package enum GateDecision: Equatable, Sendable {
+    package enum Decision: Equatable, Sendable {
         case rebuild
         /// The backoff after the previous rebuild has not elapsed.
         case wait(milliseconds: Int)
         /// A rebuild for this transaction did not help.
-        case spent
+        case alreadyTried
     }
 
     /// The backoff after the first rebuild of a series. It doubles after each further rebuild.
     package static let backoffInitialMs = 10_000
-    package static let pauseMsMax = 3_600_000
+    package static let backoffMsMax = 3_600_000
 
     /// The number of snapshots that replaced the database because a transaction could not be applied.
-    package private(set) var rebuilds = 0
+    package private(set) var rebuildCount = 0
     /// The position just before the transaction that caused the last rebuild.
-    private var lastAfter: Position?
-    private var endedMs = 0
-    private var inARow = 0
+    private var lastFailurePosition: Position?
+    private var lastRebuildEndedMs = 0
+    private var consecutiveRebuilds = 0
 
     package init() {}
 
-    package func verdict(_ trouble: ApplyFailure, nowMs: Int) -> GateDecision {
-        guard let lastAfter else { return .rebuild }
-        guard lastAfter < trouble.after else { return .spent }
-        let left = endedMs + pauseMs - nowMs
+    package func decide(_ trouble: ApplyFailure, nowMs: Int) -> Decision {
+        guard let lastFailurePosition else { return .rebuild }
+        guard lastFailurePosition < trouble.lastApplied else { return .alreadyTried }
+        let left = lastRebuildEndedMs + backoffMs - nowMs
         return left > 0 ? .wait(milliseconds: left) : .rebuild
     }
 
-    private var pauseMs: Int { min(Self.backoffInitialMs << min(max(0, inARow - 1), 10), Self.pauseMsMax) }
+    private var backoffMs: Int { min(Self.backoffInitialMs << min(max(0, consecutiveRebuilds - 1), 10), Self.backoffMsMax) }
 
     /// A snapshot replaced the database because the transaction after `after` failed. `isInUse` means that the database now runs on it.
-    package mutating func rebuilt(after: Position, isInUse: Bool, nowMs: Int) {
-        inARow = lastAfter != nil && nowMs - endedMs < 2 * Self.pauseMsMax ? inARow + 1 : 1
-        (lastAfter, endedMs) = (after, nowMs)
-        if isInUse { rebuilds += 1 }
+    package mutating func recordRebuild(after: Position, isInUse: Bool, nowMs: Int) {
+        consecutiveRebuilds = lastFailurePosition != nil && nowMs - lastRebuildEndedMs < 2 * Self.backoffMsMax ? consecutiveRebuilds + 1 : 1
+        (lastFailurePosition, lastRebuildEndedMs) = (after, nowMs)
+        if isInUse { rebuildCount += 1 }
     }
 
     /// Discards earlier attempts, at an operator's request.
-    package mutating func forget() { lastAfter = nil }
+    package mutating func forgetAttempts() { lastFailurePosition = nil }
 }

@@ -12,7 +12,7 @@ package struct ReceiverMachine: Sendable {
         case joined(id: NodeID, master: NodeID, epoch: Epoch)
         /// The two logs agree up to this position: truncate the journal there, then call `logsMatched`.
         case resumeAt(Position)
-        case members(String)
+        case storeMemberList(String)
         /// The events that follow are in this format.
         case format(FormatDescription)
         /// Append these bytes to the journal. `through` is the last transaction that they complete, and `wholeBytes` is the number of bytes
@@ -20,12 +20,12 @@ package struct ReceiverMachine: Sendable {
         case append([UInt8], through: GTID?, wholeBytes: Int)
         /// The current transaction is incomplete in the master's binlog: discard the part already written.
         case dropOpenGroup
-        case heard(Frame.Heartbeat)
+        case heartbeatReceived(Frame.Heartbeat)
         case readAnswer(UInt64, Position, refusal: String)
         /// The journal may be applied up to this commit position.
         case committed(CommitLimit)
         /// The master cannot send the next transactions. The value is the master's error message.
-        case gone(String)
+        case binlogMissing(String)
         case close(LinkRefusal)
     }
 
@@ -34,20 +34,20 @@ package struct ReceiverMachine: Sendable {
         case greeted(Frame.Challenge, Frame.Hello)
         case joined
         case resuming
-        case cutting
+        case truncatingJournal
         case receiving
         /// The slave is fetching a snapshot over another connection. This link carries only heartbeats and acks.
-        case watching
+        case heartbeatsOnly
         case closed
     }
 
     private let identity: LinkIdentity
     private let timeoutMs: Int
     private var hello: Frame.Hello
-    private let members: [NodeID: String]
+    private let memberUUIDs: [NodeID: String]
     private var state = State.connected
     private var lastHeardMs: Int
-    private var events: EventStreamParser
+    private var eventParser: EventStreamParser
     private var profile: NodeProfile
     /// Nil for a master that speaks protocol version 1.
     package private(set) var masterProfile: NodeProfile?
@@ -59,10 +59,10 @@ package struct ReceiverMachine: Sendable {
         profile: NodeProfile = NodeProfile()
     ) {
         self.profile = profile
-        self.members = members
+        self.memberUUIDs = members
         self.identity = identity
         self.hello = hello
-        events = EventStreamParser(checksum)
+        eventParser = EventStreamParser(checksum)
         self.timeoutMs = timeoutMs
         lastHeardMs = nowMs
     }
@@ -76,27 +76,27 @@ package struct ReceiverMachine: Sendable {
         case (_, .refused(let refusal)):
             state = .closed
             return [.close(refusal)]
-        case (.connected, .challenge(let challenge)): return challenged(challenge)
-        case (.greeted(let challenge, let hello), .welcome(let welcome)): return welcomed(welcome, challenge, hello)
+        case (.connected, .challenge(let challenge)): return receiveChallenge(challenge)
+        case (.greeted(let challenge, let hello), .welcome(let welcome)): return receiveWelcome(welcome, challenge, hello)
         case (.greeted, .profile(let theirs)) where masterProfile == nil:
             masterProfile = theirs
             return [.send(.profile(profile))]
         case (.joined, .profile(let theirs)), (.resuming, .profile(let theirs)), (.receiving, .profile(let theirs)),
-            (.watching, .profile(let theirs)):
+            (.heartbeatsOnly, .profile(let theirs)):
             masterProfile = theirs
             return []
         case (.receiving, .events(let bytes)): return received(bytes, isMore: false)
         case (.receiving, .moreEvents(let bytes)): return received(bytes, isMore: true)
-        case (.resuming, .gone(let explanation)), (.receiving, .gone(let explanation)): return [.gone(explanation)]
+        case (.resuming, .gone(let explanation)), (.receiving, .gone(let explanation)): return [.binlogMissing(explanation)]
         case (.resuming, .resumeAt(let position)):
-            state = .cutting
-            events.begin(after: position)
+            state = .truncatingJournal
+            eventParser.begin(after: position)
             return [.resumeAt(position)]
-        case (.receiving, .members(let text)): return [.members(text)]
+        case (.receiving, .members(let text)): return [.storeMemberList(text)]
         // Ignore the heartbeat's commit position until the slave's log is known to be a prefix of the master's.
-        case (.joined, .heartbeat(let heartbeat)), (.resuming, .heartbeat(let heartbeat)), (.watching, .heartbeat(let heartbeat)):
-            return [.heard(heartbeat)]
-        case (.receiving, .heartbeat(let heartbeat)): return [.committed(heartbeat.committed), .heard(heartbeat)]
+        case (.joined, .heartbeat(let heartbeat)), (.resuming, .heartbeat(let heartbeat)), (.heartbeatsOnly, .heartbeat(let heartbeat)):
+            return [.heartbeatReceived(heartbeat)]
+        case (.receiving, .heartbeat(let heartbeat)): return [.committed(heartbeat.commitLimit), .heartbeatReceived(heartbeat)]
         case (.receiving, .readAnswer(let number, let position, let refusal)): return [.readAnswer(number, position, refusal: refusal)]
         case (.receiving, .committed(let commitment)): return [.committed(commitment)]
         case (_, .challenge), (_, .hello), (_, .profile), (_, .welcome), (_, .resume), (_, .resumeAt), (_, .members), (_, .events),
@@ -108,15 +108,15 @@ package struct ReceiverMachine: Sendable {
         }
     }
 
-    private mutating func challenged(_ challenge: Frame.Challenge) -> [Action] {
-        guard challenge.cluster == identity.cluster else {
+    private mutating func receiveChallenge(_ challenge: Frame.Challenge) -> [Action] {
+        guard challenge.clusterName == identity.clusterName else {
             return refuse(
                 LinkRefusal(
-                    .otherCluster, "the master belongs to cluster \"\(challenge.cluster)\", not to \"\(identity.cluster)\"; check cluster.name"))
+                    .otherCluster, "the master belongs to cluster \"\(challenge.clusterName)\", not to \"\(identity.clusterName)\"; check cluster.name"))
         }
-        guard challenge.secured == (identity.prove != nil) else {
+        guard challenge.requiresSecret == (identity.computeProof != nil) else {
             let explanation =
-                challenge.secured
+                challenge.requiresSecret
                 ? "the master's cluster has a secret and this node has none; set cluster.secretFile on this node"
                 : "this node has a cluster secret and the master has none; set cluster.secretFile to the same secret on both"
             return refuse(LinkRefusal(.secretMissing, explanation))
@@ -131,23 +131,23 @@ package struct ReceiverMachine: Sendable {
     /// Returns a message if the peer's ID and UUID contradict the member list, or nil if they do not.
     private func identityMismatch(of challenge: Frame.Challenge) -> String? {
         guard let uuid = challenge.uuid else { return nil }
-        if let known = members[challenge.master], known != uuid {
+        if let known = memberUUIDs[challenge.master], known != uuid {
             return """
                 another data directory claims to be node \(challenge.master): its uuid is \(uuid), not \(known). \
                 A new cluster was bootstrapped at that address, or another node was given that id; this node stays with its own cluster
                 """
         }
-        if let other = members.first(where: { $0.value == uuid && $0.key != challenge.master })?.key {
+        if let other = memberUUIDs.first(where: { $0.value == uuid && $0.key != challenge.master })?.key {
             return "the peer claims to be node \(challenge.master), but the member list assigns its data directory to node \(other)"
         }
         return nil
     }
 
-    private mutating func welcomed(_ welcome: Frame.Welcome, _ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [Action] {
-        guard identity.equal(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
+    private mutating func receiveWelcome(_ welcome: Frame.Welcome, _ challenge: Frame.Challenge, _ hello: Frame.Hello) -> [Action] {
+        guard identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
             return refuse(LinkRefusal(.badProof, "the master does not hold this cluster's secret"))
         }
-        guard welcome.id != challenge.master, members[welcome.id].map({ $0 == hello.uuid }) ?? true else {
+        guard welcome.id != challenge.master, memberUUIDs[welcome.id].map({ $0 == hello.uuid }) ?? true else {
             return refuse(
                 LinkRefusal(
                     .idTaken,
@@ -164,19 +164,19 @@ package struct ReceiverMachine: Sendable {
     package mutating func resume(_ ends: [GTID]) -> [Action] {
         guard state == .joined else { return [] }
         state = .resuming
-        return [.send(.resume(Array(ends.suffix(Frame.writersMax))))]
+        return [.send(.resume(Array(ends.suffix(Frame.resumeWritersMax))))]
     }
 
     /// The journal now ends at the common position, so events may be accepted. Pass in no frame between `resumeAt` and this call.
-    package mutating func matched() {
-        if state == .cutting { state = .receiving }
+    package mutating func logsMatched() {
+        if state == .truncatingJournal { state = .receiving }
     }
 
-    package var isCutting: Bool { state == .cutting }
+    package var isTruncatingJournal: Bool { state == .truncatingJournal }
 
     /// Uses the link only for heartbeats and acks, without requesting events.
-    package mutating func watch() {
-        if state == .joined { state = .watching }
+    package mutating func useForHeartbeatsOnly() {
+        if state == .joined { state = .heartbeatsOnly }
     }
 
     /// Updates this node's profile. If it changed, sends it to a master that supports profiles.
@@ -187,19 +187,19 @@ package struct ReceiverMachine: Sendable {
     }
 
     /// Requests the read index: the position that a read must observe.
-    package func ask(_ number: UInt64) -> [Action] { isReceiving ? [.send(.readIndex(number))] : [] }
+    package func requestReadIndex(_ number: UInt64) -> [Action] { isReceiving ? [.send(.readIndex(number))] : [] }
 
     /// Sends an ack with this node's progress, if the link's state allows it.
-    package func progressed(_ ack: Frame.Ack) -> [Action] {
+    package func reportProgress(_ ack: Frame.Ack) -> [Action] {
         switch state {
-        case .receiving, .watching: [.send(.ack(ack))]
-        case .connected, .greeted, .joined, .resuming, .cutting, .closed: []
+        case .receiving, .heartbeatsOnly: [.send(.ack(ack))]
+        case .connected, .greeted, .joined, .resuming, .truncatingJournal, .closed: []
         }
     }
 
     private mutating func received(_ bytes: [UInt8], isMore: Bool) -> [Action] {
         var actions: [Action] = []
-        do throws(LinkRefusal) { try events.take(bytes, isMore: isMore, &actions) } catch { return actions + refuse(error) }
+        do throws(LinkRefusal) { try eventParser.consume(bytes, isMore: isMore, &actions) } catch { return actions + refuse(error) }
         return actions
     }
 
@@ -212,7 +212,7 @@ package struct ReceiverMachine: Sendable {
     package mutating func resetIdleTimeout(nowMs: Int) { lastHeardMs = nowMs }
 
     /// Call this periodically. Closes the link if the master has been silent for longer than the timeout.
-    package mutating func ticked(nowMs: Int) -> [Action] {
+    package mutating func checkTimeout(nowMs: Int) -> [Action] {
         guard state != .closed, nowMs - lastHeardMs > timeoutMs else { return [] }
         state = .closed
         return [.close(LinkRefusal(.silent, "nothing was received for \(nowMs - lastHeardMs) ms"))]

@@ -25,7 +25,7 @@ package struct SenderMachine: Sendable {
 
     private enum State: Equatable {
         case challenged
-        case introducing(Frame.Hello)
+        case exchangingProfiles(Frame.Hello)
         case admitting(Frame.Hello)
         case welcomed
         case shipping
@@ -50,12 +50,12 @@ package struct SenderMachine: Sendable {
         self.profile = profile
         self.identity = identity
         self.timeoutMs = timeoutMs
-        challenge = identity.challenge(master, epoch, random: nonce)
+        challenge = identity.makeChallenge(master, epoch, random: nonce)
         lastHeardMs = nowMs
     }
 
     /// The actions that start the handshake.
-    package var opening: [Action] { [.send(.challenge(challenge))] }
+    package var initialActions: [Action] { [.send(.challenge(challenge))] }
 
     package mutating func received(_ frame: Frame, nowMs: Int) -> [Action] {
         lastHeardMs = nowMs
@@ -64,8 +64,8 @@ package struct SenderMachine: Sendable {
         case (_, .refused(let refusal)):
             state = .closed
             return [.peerRefused(refusal)]
-        case (.challenged, .hello(let hello)): return greeted(hello)
-        case (.introducing(let hello), .profile(let theirs)):
+        case (.challenged, .hello(let hello)): return receiveHello(hello)
+        case (.exchangingProfiles(let hello), .profile(let theirs)):
             slaveProfile = theirs
             if let refusal = profile.refusal(of: theirs) { return refuse(refusal) }
             state = .admitting(hello)
@@ -87,31 +87,31 @@ package struct SenderMachine: Sendable {
         }
     }
 
-    private mutating func greeted(_ hello: Frame.Hello) -> [Action] {
-        guard hello.cluster == identity.cluster else {
+    private mutating func receiveHello(_ hello: Frame.Hello) -> [Action] {
+        guard hello.clusterName == identity.clusterName else {
             return refuse(
-                LinkRefusal(.otherCluster, "this node belongs to cluster \"\(identity.cluster)\", not to \"\(hello.cluster)\"; check cluster.name"))
+                LinkRefusal(.otherCluster, "this node belongs to cluster \"\(identity.clusterName)\", not to \"\(hello.clusterName)\"; check cluster.name"))
         }
-        guard hello.proof.isEmpty == (identity.prove == nil) else {
+        guard hello.proof.isEmpty == (identity.computeProof == nil) else {
             let explanation =
                 hello.proof.isEmpty
                 ? "this cluster has a secret and the joining node has none; set cluster.secretFile on the joining node"
                 : "the joining node has a cluster secret and this one has none; set cluster.secretFile to the same secret on both"
             return refuse(LinkRefusal(.secretMissing, explanation))
         }
-        guard identity.equal(identity.slaveProof(challenge, hello), hello.proof) else {
+        guard identity.constantTimeEquals(identity.slaveProof(challenge, hello), hello.proof) else {
             return refuse(LinkRefusal(.badProof, "the joining node's cluster secret does not match this cluster's"))
         }
-        guard hello.versions.oldest <= .newest else {
-            let explanation = "the joining node needs protocol version \(hello.versions.oldest.number) or later, and the master speaks up to "
-            return refuse(LinkRefusal(.incompatible, explanation + "\(ProtocolVersion.newest.number); upgrade one release at a time"))
+        guard hello.supportedVersions.oldest <= .newestSupported else {
+            let explanation = "the joining node needs protocol version \(hello.supportedVersions.oldest.number) or later, and the master speaks up to "
+            return refuse(LinkRefusal(.incompatible, explanation + "\(ProtocolVersion.newestSupported.number); upgrade one release at a time"))
         }
-        slaveVersion = hello.versions.newest
-        guard slaveVersion >= .profiles else {
+        slaveVersion = hello.supportedVersions.newest
+        guard slaveVersion >= .withProfiles else {
             state = .admitting(hello)
             return [.admit(hello)]
         }
-        state = .introducing(hello)
+        state = .exchangingProfiles(hello)
         return [.send(.profile(profile))]
     }
 
@@ -135,11 +135,11 @@ package struct SenderMachine: Sendable {
     }
 
     /// Call this periodically. Closes the link if the slave has been silent for longer than the timeout.
-    package mutating func ticked(nowMs: Int) -> [Action] {
+    package mutating func checkTimeout(nowMs: Int) -> [Action] {
         guard state != .closed, nowMs - lastHeardMs > timeoutMs else { return [] }
         state = .closed
         return [.close(LinkRefusal(.silent, "nothing was received for \(nowMs - lastHeardMs) ms"))]
     }
 
-    package func lastSeenMs(nowMs: Int) -> Int { nowMs - lastHeardMs }
+    package func msSinceLastFrame(nowMs: Int) -> Int { nowMs - lastHeardMs }
 }

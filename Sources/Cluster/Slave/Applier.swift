@@ -16,38 +16,38 @@ import StatementGate
         case failed(ApplyFailure)
     }
 
-    private static let watchMs = 1000
-    private static let retryMs = 2000
+    private static let checkIntervalMs = 1000
+    private static let retryIntervalMs = 2000
 
     private let loop: EventLoop
     private let database: LocalDatabase
     private let log: NodeLog
-    private var timer: TimerID?
+    private var checkTimer: TimerID?
     package private(set) var state = State.stopped
-    private var looks = ApplyMonitor()
+    private var applyMonitor = ApplyMonitor()
     /// Called after each check with the reason the database is not applying, or nil if it is.
-    package var looked: (@LoopActor (ApplyFailure?) -> Void)?
-    private var isUp = false
+    package var onChecked: (@LoopActor (ApplyFailure?) -> Void)?
+    private var isDatabaseUp = false
     /// Set if crash recovery finished a DDL statement without recording its GTID. The first transaction after this position may already be
     /// applied.
-    private var doubtfulAfter: Position?
-    private let applied: AppliedPosition
-    let missingRows: MemoryTableErrorSkipper
+    private var inDoubtDDLAfter: Position?
+    private let appliedPosition: AppliedPosition
+    let memoryErrorSkipper: MemoryTableErrorSkipper
     /// Whether a backup tool is copying the database. The tool stops the applier threads, and they must stay stopped for its GTID to be valid.
-    var isCopied = false {
+    var isBeingCopied = false {
         // Restart the applier threads, in case the backup tool was aborted before it restarted them.
-        didSet { if oldValue, !isCopied, isUp { database.replica.resume() } }
+        didSet { if oldValue, !isBeingCopied, isDatabaseUp { database.replica.resumeThreads() } }
     }
 
     /// MariaDB's errors for a DDL statement that has already taken effect: the object exists, is a duplicate, or is missing.
-    private static let alreadyDone: Set<Int> = [
+    private static let alreadyAppliedErrorCodes: Set<Int> = [
         1007, 1008, 1022, 1050, 1051, 1060, 1061, 1068, 1091, 1146, 1304, 1305, 1359, 1360, 1396, 1468, 1507, 1508, 1517, 1537, 1539, 1826, 4091,
         4092,
     ]
 
     package init(_ loop: EventLoop, _ database: LocalDatabase, _ log: NodeLog) {
-        (self.loop, self.database, applied, self.log) = (loop, database, database.applied, log)
-        missingRows = MemoryTableErrorSkipper(database.replica, log)
+        (self.loop, self.database, appliedPosition, self.log) = (loop, database, database.appliedPosition, log)
+        memoryErrorSkipper = MemoryTableErrorSkipper(database.replica, log)
     }
 
     /// The database's positions: what its tables contain, and how much of the master's log its binlog contains.
@@ -59,15 +59,15 @@ import StatementGate
     }
 
     /// - Parameter own: the node IDs whose writes count as local: this node's ID, and the placeholder used before it was assigned one.
-    package func positions(own: Set<NodeID>, _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void) {
-        let own = Set(own.map { WriterID.idle($0) })
+    package func readPositions(own: Set<NodeID>, _ done: @escaping @LoopActor (Result<Positions, DatabaseError>) -> Void) {
+        let own = Set(own.map { WriterID.nonMasterServerID($0) })
         database.readPositions { result in
             done(
                 result.map { found in
                     let logged = found.lastByWriter.filter { $0.domain == 0 }
-                    let foreign = logged.filter { !own.contains($0.server) }.map { Position($0) }.max() ?? .start
-                    let ours = logged.filter { own.contains($0.server) }.map { Position($0) }.max() ?? .start
-                    return Positions(slave: found.slave, binlog: foreign, hasOwnTail: foreign < ours)
+                    let foreign = logged.filter { !own.contains($0.serverID) }.map { Position($0) }.max() ?? .start
+                    let ours = logged.filter { own.contains($0.serverID) }.map { Position($0) }.max() ?? .start
+                    return Positions(slave: found.appliedAsReplica, binlog: foreign, hasOwnTail: foreign < ours)
                 })
         }
     }
@@ -79,14 +79,14 @@ import StatementGate
     package func start(
         port: UInt16, login: LocalBinlogServer.Login, repaired: Position?, doubtfulAfter: Position?, done: @escaping @LoopActor (String?) -> Void
     ) {
-        isUp = true
-        self.doubtfulAfter = doubtfulAfter
+        isDatabaseUp = true
+        self.inDoubtDDLAfter = doubtfulAfter
         database.replica.start(port: port, user: login.user, password: login.password, position: repaired) { [weak self] result in
             guard let self else { return }
             switch result {
             case .success:
                 self.state = .running
-                self.watchLater()
+                self.scheduleThreadCheck()
                 done(nil)
             case .failure(let error): done("the database could not be made a replica: \(error)")
             }
@@ -94,73 +94,73 @@ import StatementGate
     }
 
     package func databaseIsDown() {
-        isUp = false
+        isDatabaseUp = false
         state = .stopped
-        missingRows.end()
-        loop.cancel(timer)
+        memoryErrorSkipper.stopSkipping()
+        loop.cancel(checkTimer)
     }
 
-    private func watchLater(_ milliseconds: Int = Applier.watchMs) {
-        loop.cancel(timer)
-        timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.watch() }
+    private func scheduleThreadCheck(_ milliseconds: Int = Applier.checkIntervalMs) {
+        loop.cancel(checkTimer)
+        checkTimer = loop.after(milliseconds: milliseconds) { [weak self] in self?.checkReplicaThreads() }
     }
 
-    private func watch() {
-        database.replica.status { [weak self] status in
-            guard let self, self.isUp else { return }
+    private func checkReplicaThreads() {
+        database.replica.readStatus { [weak self] status in
+            guard let self, self.isDatabaseUp else { return }
             self.database.readPositions { [weak self] position in
-                guard let self, self.isUp else { return }
-                guard let status = try? status.get(), let applied = try? position.get().slave else {
-                    return self.watchLater()
+                guard let self, self.isDatabaseUp else { return }
+                guard let status = try? status.get(), let applied = try? position.get().appliedAsReplica else {
+                    return self.scheduleThreadCheck()
                 }
-                self.saw(status, at: applied)
+                self.handleThreadStatus(status, at: applied)
             }
         }
     }
 
-    private func saw(_ status: ReplicaAdmin.Status, at applied: Position) {
+    private func handleThreadStatus(_ status: ReplicaAdmin.Status, at applied: Position) {
         let error = status.errorNumber
         let look = ApplyMonitor.ReplicaThreadStatus(
             applies: status.isApplying, receives: status.isReceiving, error: error,
             explanation: ServerMessageRedactor.withoutValues(status.errorMessage ?? ""),
             applied: applied)
         // The backup tool has stopped the threads to copy the database.
-        if isCopied, status.errorMessage == nil, !look.applies || !look.receives { return watchLater() }
-        guard let trouble = looks.saw(look, nowMs: EventLoop.nowMs()) else {
+        if isBeingCopied, status.errorMessage == nil, !look.isSQLThreadRunning || !look.isIOThreadRunning { return scheduleThreadCheck() }
+        guard let trouble = applyMonitor.recordSample(look, nowMs: EventLoop.nowMs()) else {
             if case .failed = state { log.notice("the database applies again") }
             state = .running
-            missingRows.look()
-            looked?(nil)
-            return watchLater()
+            memoryErrorSkipper.stopSkippingIfExpired()
+            onChecked?(nil)
+            return scheduleThreadCheck()
         }
-        if !isCopied, skipIfAlreadyApplied(error) { return }
-        missingRows.stopped(error, trouble.explanation) { [weak self] isPassedOver in
-            guard let self, self.isUp else { return }
-            guard isPassedOver else { return self.failed(trouble) }
-            self.database.replica.resume()
-            self.watchLater()
+        if !isBeingCopied, skipIfAlreadyApplied(error) { return }
+        memoryErrorSkipper.handleApplierError(error, trouble.explanation) { [weak self] isPassedOver in
+            guard let self, self.isDatabaseUp else { return }
+            guard isPassedOver else { return self.handleApplyFailure(trouble) }
+            self.database.replica.resumeThreads()
+            self.scheduleThreadCheck()
         }
     }
 
-    private func failed(_ trouble: ApplyFailure) {
+    private func handleApplyFailure(_ trouble: ApplyFailure) {
         if state != .failed(trouble) {
-            let event = trouble.isLasting ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
-            log.error(event, ["after": "\(trouble.after)", "error_number": "\(trouble.error)", "error": trouble.explanation])
-            if trouble.isLasting { AuditLog.node.add(event, [("after", "\(trouble.after)"), ("error_number", "\(trouble.error)")]) }
+            let event = trouble.isPermanent ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
+            log.error(event, ["after": "\(trouble.lastApplied)", "error_number": "\(trouble.errorNumber)", "error": trouble.explanation])
+            if trouble.isPermanent { AuditLog.shared.addEvent(event, [("after", "\(trouble.lastApplied)"), ("error_number", "\(trouble.errorNumber)")]) }
         }
         state = .failed(trouble)
         // Retry, because lock waits and full disks are transient. START SLAVE has no effect on running threads.
-        if !isCopied { database.replica.resume() }
-        watchLater(Self.retryMs)
-        looked?(trouble)
+        if !isBeingCopied { database.replica.resumeThreads() }
+        scheduleThreadCheck(Self.retryIntervalMs)
+        onChecked?(trouble)
     }
 
     /// Skips, once, the transaction that a crash left applied but unrecorded, if the error shows that it has already taken effect.
     private func skipIfAlreadyApplied(_ error: Int) -> Bool {
-        guard let position = doubtfulAfter, position == applied.value, Self.alreadyDone.contains(error) else { return false }
-        doubtfulAfter = nil
+        guard let position = inDoubtDDLAfter, position == appliedPosition.value, Self.alreadyAppliedErrorCodes.contains(error) else { return false }
+        inDoubtDDLAfter = nil
         log.notice("skipping a DDL statement that crash recovery has already applied", ["after": "\(position)", "error": "\(error)"])
-        database.replica.skipOneTransaction { [weak self] _ in self?.watchLater() }
+        database.replica.skipOneTransaction { [weak self] _ in self?.scheduleThreadCheck() }
         return true
     }
 }

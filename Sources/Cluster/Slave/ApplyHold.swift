@@ -8,46 +8,46 @@ package import ReplicationLog
 /// The slave keeps receiving and acknowledging, so the master's commits are not delayed. The cap expires automatically.
 @LoopActor package final class ApplyHold: ApplyPause {
     private let loop: EventLoop
-    private let relay: LocalBinlogServer
+    private let binlogServer: LocalBinlogServer
     private let journal: Journal
-    private var timer: TimerID?
+    private var expiryTimer: TimerID?
     private var beganMs = 0
 
     package init(_ loop: EventLoop, _ relay: LocalBinlogServer, _ journal: Journal) {
         self.loop = loop
-        self.relay = relay
+        self.binlogServer = relay
         self.journal = journal
     }
 
-    package var isHolding: Bool { relay.hold != nil }
+    package var isPaused: Bool { binlogServer.temporarySequenceCap != nil }
 
-    var heldMs: Int { isHolding ? EventLoop.nowMs() - beganMs : 0 }
+    var pausedForMs: Int { isPaused ? EventLoop.nowMs() - beganMs : 0 }
 
     /// Stops sending further transactions for at most `milliseconds`. Returns the last sequence number that may already have been sent.
     package func begin(milliseconds: Int) -> UInt64 {
-        let last = min(relay.limit, journal.written.sequence)
+        let last = min(binlogServer.sequenceLimit, journal.writtenPosition.sequence)
         beganMs = EventLoop.nowMs()
-        hold(at: last, milliseconds)
+        setSequenceCap(at: last, milliseconds)
         return last
     }
 
     /// Moves the cap to `sequence` for at most `milliseconds`. Returns false if there is no hold, or if later transactions may already have
     /// been sent.
-    package func move(to sequence: UInt64, milliseconds: Int) -> Bool {
-        guard let hold = relay.hold, hold <= sequence else { return false }
-        self.hold(at: sequence, milliseconds)
+    package func advancePause(to sequence: UInt64, milliseconds: Int) -> Bool {
+        guard let hold = binlogServer.temporarySequenceCap, hold <= sequence else { return false }
+        self.setSequenceCap(at: sequence, milliseconds)
         return true
     }
 
-    private func hold(at sequence: UInt64, _ milliseconds: Int) {
-        loop.cancel(timer)
-        relay.hold = sequence
-        timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.end() }
+    private func setSequenceCap(at sequence: UInt64, _ milliseconds: Int) {
+        loop.cancel(expiryTimer)
+        binlogServer.temporarySequenceCap = sequence
+        expiryTimer = loop.after(milliseconds: milliseconds) { [weak self] in self?.end() }
     }
 
     package func end() {
-        loop.cancel(timer)
-        timer = nil
-        if isHolding { relay.hold = nil }
+        loop.cancel(expiryTimer)
+        expiryTimer = nil
+        if isPaused { binlogServer.temporarySequenceCap = nil }
     }
 }

@@ -29,27 +29,27 @@ package import ReplicationLog
     fileprivate let log: NodeLog
     fileprivate let journal: Journal
     package let login: Login
-    private let unauthenticated: PreAuthConnectionLimiter
+    private let preAuthLimiter: PreAuthConnectionLimiter
     private var listener: Listener?
     private var sessions: [ObjectIdentifier: RelaySession] = [:]
-    package private(set) var lastConnection: UInt32 = 0
+    package private(set) var lastConnectionID: UInt32 = 0
     package var port: UInt16 { listener?.port ?? 0 }
 
     /// The last sequence number that the database may apply.
-    package var limit: UInt64 = 0 {
-        didSet { if limit > oldValue { journalGrew() } }
+    package var sequenceLimit: UInt64 = 0 {
+        didSet { if sequenceLimit > oldValue { journalGrew() } }
     }
 
     /// A cap on the sequence numbers sent, in addition to `sequenceLimit`. See `ApplyHold`.
-    package var hold: UInt64? {
+    package var temporarySequenceCap: UInt64? {
         didSet { journalGrew() }
     }
 
-    fileprivate var upTo: UInt64 { min(limit, hold ?? .max) }
+    fileprivate var lastSendableSequence: UInt64 { min(sequenceLimit, temporarySequenceCap ?? .max) }
 
     /// Called when the journal does not contain the position that the database requested.
-    package var notReaching: (@LoopActor (Position) -> Void)?
-    package var damaged: (@LoopActor () -> Void)?
+    package var onPositionMissing: (@LoopActor (Position) -> Void)?
+    package var onJournalDamaged: (@LoopActor () -> Void)?
 
     /// Ports that unprivileged users cannot bind and that IANA has not assigned.
     private static let privilegedPorts: ClosedRange<UInt16> = 954...988
@@ -60,7 +60,7 @@ package import ReplicationLog
         self.loop = loop
         self.log = log
         self.journal = journal
-        unauthenticated = PreAuthConnectionLimiter(loop, milliseconds: Self.authTimeoutMs)
+        preAuthLimiter = PreAuthConnectionLimiter(loop, milliseconds: Self.authTimeoutMs)
         login = Login(user: Self.user, password: try Digests.randomHex(16))
         if isOutlived {
             for port in Self.privilegedPorts.shuffled() where listener == nil { listener = try? listen(on: port) }
@@ -74,20 +74,20 @@ package import ReplicationLog
 
     private func listen(on port: UInt16) throws -> Listener {
         try Listener(loop, host: "127.0.0.1", port: port) { [weak self] in
-            self?.accepted($0)
+            self?.startSession($0)
         } exhausted: { [log] _ in
             log.warning("local binlog server: no descriptor left for the database's replica")
         }
     }
 
-    private func accepted(_ descriptor: Int32) {
+    private func startSession(_ descriptor: Int32) {
         let channel = Channel(loop, descriptor)
-        lastConnection &+= 1
+        lastConnectionID &+= 1
         do {
-            let session = try RelaySession(self, channel, connectionID: lastConnection)
+            let session = try RelaySession(self, channel, connectionID: lastConnectionID)
             try channel.start(session)
             sessions[ObjectIdentifier(session)] = session
-            unauthenticated.enter(session, slotsMax: Self.unauthenticatedMax) { [unowned session] _ in session.close() }
+            preAuthLimiter.register(session, slotsMax: Self.unauthenticatedMax) { [unowned session] _ in session.close() }
             session.begin()
         } catch {
             log.warning("local binlog server: the database's replica could not be served", ["error": "\(error)"])
@@ -97,22 +97,22 @@ package import ReplicationLog
 
     /// Sends newly available journal data to the replicas.
     package func journalGrew() {
-        for session in sessions.values { session.pump() }
+        for session in sessions.values { session.sendJournalData() }
     }
 
     /// Records a successful login. Returns false if the session limit is exceeded, which only the database itself can cause.
-    fileprivate func proved(_ session: RelaySession) -> Bool {
-        unauthenticated.leave(session)
-        return sessions.count - unauthenticated.count <= Self.sessionsMax
+    fileprivate func sessionAuthenticated(_ session: RelaySession) -> Bool {
+        preAuthLimiter.unregister(session)
+        return sessions.count - preAuthLimiter.count <= Self.sessionsMax
     }
 
-    fileprivate func ended(_ session: RelaySession) {
-        unauthenticated.leave(session)
+    fileprivate func sessionEnded(_ session: RelaySession) {
+        preAuthLimiter.unregister(session)
         sessions[ObjectIdentifier(session)] = nil
     }
 
     /// Stops the database's replication if its source is a local binlog server. Replication from any other source is left unchanged.
-    package static func dismissReplica(_ database: LocalDatabase, done: @escaping LocalDatabase.Done<Void>) {
+    package static func disconnectReplica(_ database: LocalDatabase, done: @escaping LocalDatabase.ResultHandler<Void>) {
         database.replica.disconnect(ifUserIs: user, done: done)
     }
 
@@ -125,31 +125,31 @@ package import ReplicationLog
 /// One connection of the database's replica.
 @LoopActor private final class RelaySession: ChannelHandler {
     /// The timeout for logging in and requesting the binlog dump. An idle connection is closed after it.
-    private static let startMsMax = 10_000
+    private static let dumpRequestTimeoutMs = 10_000
     private static let cachedReadsMax = 4
     private static let readQueue = DispatchQueue(label: "ddbnode.relay-read")
 
     /// A strong reference, because the channel can still deliver events after the server's owner has released it.
-    private let endpoint: LocalBinlogServer
+    private let server: LocalBinlogServer
     private let channel: Channel
     private var session: ReplicaSession
-    private var packets = PacketReader(payloadBytesMax: ReplicaSession.payloadBytesMax)
+    private var packetReader = PacketReader(payloadBytesMax: ReplicaSession.payloadBytesMax)
     private var reader: JournalReader?
-    private var isProven = false
+    private var isAuthenticated = false
     private var isReading = false
     private var isPumping = false
-    private var heartbeatMs = 0
+    private var heartbeatIntervalMs = 0
     private var lastSentMs = 0
 
     package init(_ endpoint: LocalBinlogServer, _ channel: Channel, connectionID: UInt32) throws {
-        self.endpoint = endpoint
+        self.server = endpoint
         self.channel = channel
         let login = endpoint.login
-        let salt = try Digests.random(20).map { $0 == 0 ? 1 : $0 }
+        let salt = try Digests.randomBytes(20).map { $0 == 0 ? 1 : $0 }
         session = ReplicaSession(
             serverVersion: "10.11.0-MariaDB-ddbnode", connectionID: connectionID, salt: salt, masterServerID: RelaySession.masterServerID
         ) { user, salt, response in
-            Digests.equal(user, Array(login.user.utf8)) && Digests.verifiesNativePassword(Array(login.password.utf8), salt: salt, response: response)
+            Digests.constantTimeEquals(user, Array(login.user.utf8)) && Digests.verifiesNativePassword(Array(login.password.utf8), salt: salt, response: response)
         }
     }
 
@@ -158,27 +158,27 @@ package import ReplicationLog
 
     package func begin() {
         perform(session.started())
-        endpoint.loop.after(milliseconds: Self.startMsMax) { [weak self] in
+        server.loop.after(milliseconds: Self.dumpRequestTimeoutMs) { [weak self] in
             guard let self, self.reader == nil else { return }
             self.channel.close()
         }
     }
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
-        packets.append(bytes)
-        let now = Int64(WallClock.milliseconds() / 1000)
+        packetReader.append(bytes)
+        let now = Int64(WallClock.unixTimeMs() / 1000)
         do throws(PacketError) {
             while channel.isOpen,
-                let actions = try packets.next({ payload, sequence in session.received(payload: payload, sequence: sequence, now: now) })
+                let actions = try packetReader.next({ payload, sequence in session.received(payload: payload, sequence: sequence, now: now) })
             {
                 perform(actions)
-                if !isProven, session.isAuthenticated {
-                    isProven = true
-                    if !endpoint.proved(self) { channel.close() }
+                if !isAuthenticated, session.isAuthenticated {
+                    isAuthenticated = true
+                    if !server.sessionAuthenticated(self) { channel.close() }
                 }
             }
         } catch {
-            endpoint.log.warning("local binlog server: the database's replica sent an invalid packet", ["error": "\(error)"])
+            server.log.warning("local binlog server: the database's replica sent an invalid packet", ["error": "\(error)"])
             channel.close()
         }
     }
@@ -189,55 +189,55 @@ package import ReplicationLog
             case .send(let bytes): channel.write(bytes)
             case .startDump(let request): startDump(request)
             case .disconnect(let problem):
-                if problem != .quit { endpoint.log.warning("local binlog server: connection ended", ["why": "\(problem)"]) }
+                if problem != .quit { server.log.warning("local binlog server: connection ended", ["why": "\(problem)"]) }
                 channel.closeWhenSent()
             }
         }
     }
 
     private func startDump(_ request: DumpRequest) {
-        endpoint.log.debug("local binlog server: the database replicates", ["after": request.position.description])
+        server.log.debug("local binlog server: the database replicates", ["after": request.position.description])
         reader = JournalReader(
-            directory: endpoint.journal.directory, after: request.position, serverID: Self.masterServerID, sequence: request.nextSequence)
-        heartbeatMs = Int(request.heartbeatPeriodNanoseconds / 1_000_000)
+            directory: server.journal.directory, after: request.position, serverID: Self.masterServerID, sequence: request.firstPacketSequence)
+        heartbeatIntervalMs = Int(request.heartbeatPeriodNanoseconds / 1_000_000)
         lastSentMs = EventLoop.nowMs()
         scheduleHeartbeat()
-        pump()
+        sendJournalData()
     }
 
     /// Sends the journal's data as fast as the replica consumes it.
-    package func pump() {
+    package func sendJournalData() {
         // A write can re-enter this function if the replica accepts all the bytes at once.
         guard let reader, !isReading, !isPumping else { return }
         isPumping = true
         defer { isPumping = false }
-        let (index, limit) = (endpoint.journal.index, endpoint.upTo)
+        let (index, limit) = (server.journal.index, server.lastSendableSequence)
         // Recent writes are in the page cache. A larger backlog is read on the queue, so that the loop stays responsive.
         for _ in 0..<Self.cachedReadsMax {
-            guard channel.isOpen, !channel.isFull, let packets = reader.readCached(index, upTo: limit) else { break }
+            guard channel.isOpen, !channel.isOutputFull, let packets = reader.readCached(index, upTo: limit) else { break }
             send(packets)
         }
-        guard channel.isOpen, !channel.isFull, reader.hasMore(in: index, upTo: limit) else { return }
+        guard channel.isOpen, !channel.isOutputFull, reader.hasUnreadData(in: index, upTo: limit) else { return }
         isReading = true
-        endpoint.loop.run(on: Self.readQueue) {
+        server.loop.run(on: Self.readQueue) {
             Result { () throws(JournalReadProblem) in try reader.read(index, upTo: limit) }
         } done: { [self] in
-            read($0)
+            handleReadResult($0)
         }
     }
 
-    private func read(_ result: Result<[UInt8], JournalReadProblem>) {
+    private func handleReadResult(_ result: Result<[UInt8], JournalReadProblem>) {
         isReading = false
         guard channel.isOpen else { return }
         switch result {
         case .success(let packets):
             send(packets)
-            pump()
+            sendJournalData()
         case .failure(let problem):
-            endpoint.log.error("local binlog server: the journal can't be read", ["error": "\(problem)"])
+            server.log.error("local binlog server: the journal can't be read", ["error": "\(problem)"])
             switch problem {
-            case .notReaching(let position): endpoint.notReaching?(position)
-            case .damaged: endpoint.damaged?()
+            case .positionNotInJournal(let position): server.onPositionMissing?(position)
+            case .damaged: server.onJournalDamaged?()
             case .system: break
             }
             channel.close()
@@ -250,19 +250,19 @@ package import ReplicationLog
     }
 
     private func scheduleHeartbeat() {
-        guard heartbeatMs > 0 else { return }
-        endpoint.loop.after(milliseconds: heartbeatMs) { [weak self] in self?.heartbeat() }
+        guard heartbeatIntervalMs > 0 else { return }
+        server.loop.after(milliseconds: heartbeatIntervalMs) { [weak self] in self?.sendHeartbeatIfIdle() }
     }
 
-    private func heartbeat() {
+    private func sendHeartbeatIfIdle() {
         guard channel.isOpen else { return }
-        let isSilent = EventLoop.nowMs() - lastSentMs >= heartbeatMs && channel.outboundBytes == 0
-        if let reader, !isReading, !reader.isWithinEvent, !reader.fileName.isEmpty, isSilent { channel.write(reader.heartbeat()) }
+        let isSilent = EventLoop.nowMs() - lastSentMs >= heartbeatIntervalMs && channel.unsentBytes == 0
+        if let reader, !isReading, !reader.isWithinEvent, !reader.fileName.isEmpty, isSilent { channel.write(reader.makeHeartbeatPacket()) }
         scheduleHeartbeat()
     }
 
-    package func drained() { pump() }
+    package func outputDrained() { sendJournalData() }
     package func inputEnded() { channel.close() }
-    package func ended(_ end: ChannelEnd) { endpoint.ended(self) }
+    package func channelClosed(_ end: ChannelCloseReason) { server.sessionEnded(self) }
     package func close() { channel.close() }
 }

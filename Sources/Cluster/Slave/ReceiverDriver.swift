@@ -18,12 +18,12 @@ import Telemetry
 
     private unowned let slave: SlaveRole
     private let journal: Journal
-    package private(set) lazy var link = LeaderLink(host, for: self)
-    package var asked = PendingReadIndexRequests()
+    package private(set) lazy var link = LeaderLink(delegate, for: self)
+    package var pendingReads = PendingReadIndexRequests()
     /// Whether a snapshot is being taken. The link then carries only heartbeats and progress reports.
     private var isSuspended = false
     /// The last journal write error, until a write succeeds.
-    private var journalTrouble: String?
+    private var journalWriteError: String?
 
     package init(_ slave: SlaveRole, _ journal: Journal) {
         self.slave = slave
@@ -31,21 +31,21 @@ import Telemetry
     }
 
     package var context: NodeContext { slave.context }
-    package var host: any SlaveDelegate { slave.host }
-    package var ack: Frame.Ack { slave.ack }
+    package var delegate: any SlaveDelegate { slave.delegate }
+    package var progressReport: Frame.Ack { slave.progressReport }
 
-    package func hungUp() {
+    package func linkEnded() {
         journal.add(.dropOpenGroup)
-        slave.shortLog.linkEnded()
+        slave.logLossMonitor.linkEnded()
         let replica = slave.replica
-        journal.settled { replica.linkEnded() }
+        journal.whenIdle { replica.linkEnded() }
         failPendingReads()
     }
 
     /// Stops receiving the log until `resumeReceiving()`.
-    func suspend() { if !isSuspended { reopenLink(suspended: true) } }
+    func suspendReceiving() { if !isSuspended { reopenLink(suspended: true) } }
 
-    package func resume() { if isSuspended { reopenLink(suspended: false) } }
+    package func resumeReceiving() { if isSuspended { reopenLink(suspended: false) } }
 
     private func reopenLink(suspended: Bool) {
         isSuspended = suspended
@@ -55,130 +55,130 @@ import Telemetry
     // MARK: Frames
 
     /// Applies backpressure if the disk is slower than the link, or if the journal is full and the database must apply some of it first.
-    private func checkPressure() {
+    private func updateBackpressure() {
         // The newest file is never purged, so waiting cannot shrink a journal of one file.
         let canShrink = journal.index.segments.count > 1
         let isFull =
             journal.pendingBytes > Self.pendingBytesMax
             || (link.state == .receiving && canShrink && journal.index.totalBytes > context.settings.replication.journalBytesMax)
-        link.holdBack(isFull)
+        link.setLogStreamPaused(isFull)
     }
 
     /// Called when the journal has written or purged data.
-    func journalMoved() {
-        if link.isHeldBack { checkPressure() }
+    func journalDrained() {
+        if link.isLogStreamPaused { updateBackpressure() }
     }
 
     package func perform(_ action: ReceiverMachine.Action) {
         switch action {
-        case .resumeAt(let common): resumed(after: common)
+        case .resumeAt(let common): alignJournal(after: common)
         case .format(let format): journal.add(.format(format))
         case .append(let bytes, let through, let wholeBytes):
             journal.add(.append(bytes, through: through, wholeBytes: wholeBytes))
-            checkPressure()
+            updateBackpressure()
         case .dropOpenGroup: journal.add(.dropOpenGroup)
-        case .heard:
+        case .heartbeatReceived:
             slave.checkCaughtUp()
             slave.considerSnapshot()
-        case .readAnswer(let number, let position, let refusal): answered(number, position, refusal)
+        case .readAnswer(let number, let position, let refusal): handleReadIndexReply(number, position, refusal)
         case .committed(let commitment): slave.committed(commitment)
-        case .gone(let why): gone(why)
-        case .send, .joined, .members, .close: break  // handled by the link
+        case .binlogMissing(let why): reportNeedsSnapshot(why)
+        case .send, .joined, .storeMemberList, .close: break  // handled by the link
         }
     }
 
-    package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) { slave.named(id, done) }
+    package func adoptNodeID(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) { slave.adoptNodeID(id, done) }
 
-    package func joined() {
-        guard !isSuspended else { return link.watch() }
+    package func leaderAdmittedNode() {
+        guard !isSuspended else { return link.enterHeartbeatOnlyMode() }
         let current = link.channel
         // Pending writes from an earlier link must be finished or dropped before this link resumes after them.
-        journal.settled { [weak self] in
+        journal.whenIdle { [weak self] in
             guard let self, self.link.channel === current, current?.isOpen == true else { return }
-            self.link.resume(self.journal.history.runs.compactMap(\.end.gtid))
+            self.link.requestLog(self.journal.history.runs.compactMap(\.end.gtid))
         }
     }
 
     /// Aligns the journal with the master's log. `common` is the last position both share; nothing after it was acknowledged to a client.
-    private func resumed(after common: Position) {
+    private func alignJournal(after common: Position) {
         let epoch = link.epoch
         guard let leader = link.leader else { return }
         let current = link.channel
-        switch LogMatch(common: common, logEnd: journal.written, applied: context.applied.value) {
-        case .same: matched()
+        switch LogMatch(common: common, logEnd: journal.writtenPosition, applied: context.appliedPosition.value) {
+        case .same: startReceiving()
         case .diverged(let common, let applied):
             let why = "this node has applied \(applied), and its log diverges from the master's after \(common)"
             // Transactions that only this node has were never acknowledged, or were discarded in a failover.
-            if context.hasAutomaticFailover || Epoch.first < epoch { slave.diverged(why) }
-            return gone(why)
+            if context.hasAutomaticFailover || Epoch.first < epoch { slave.rebuildDivergedDatabase(why) }
+            return reportNeedsSnapshot(why)
         case .cut(let position):
             let path = "\(context.directory.path)/cut-off/after-\(position).binlog"
-            journal.cut(to: position, savingTo: path) { [weak self] result in
+            journal.truncate(to: position, savingTo: path) { [weak self] result in
                 guard let self, current != nil, self.link.channel === current else { return }
                 switch result {
                 case .success(let cut):
-                    self.context.measures.takenBack += Int(cut.transactions)
-                    let count = "\(cut.transactions) transaction\(cut.transactions == 1 ? "" : "s")"
-                    self.context.log.record(
-                        Incident.takenBack,
+                    self.context.counters.truncatedTransactions += Int(cut.transactionCount)
+                    let count = "\(cut.transactionCount) transaction\(cut.transactionCount == 1 ? "" : "s")"
+                    self.context.log.logAndAudit(
+                        Incident.logTruncatedEvent,
                         [
-                            "transactions": "\(cut.transactions)", "after": "\(position)", "first": cut.first.map { "\($0)" } ?? "-",
-                            "last": cut.last.map { "\($0)" } ?? "-", "saved": cut.savedTo ?? "-", "epoch": "\(epoch)",
+                            "transactions": "\(cut.transactionCount)", "after": "\(position)", "first": cut.firstGTID.map { "\($0)" } ?? "-",
+                            "last": cut.lastGTID.map { "\($0)" } ?? "-", "saved": cut.savedPath ?? "-", "epoch": "\(epoch)",
                             "reason": "epoch \(epoch) of node \(leader) began without it",
-                            "summary": "\(count) taken back on node \(self.context.id), kept in \(cut.savedTo ?? "no file")",
+                            "summary": "\(count) taken back on node \(self.context.id), kept in \(cut.savedPath ?? "no file")",
                         ], as: .warning)
-                    self.matched()
+                    self.startReceiving()
                 case .failure(let problem):
-                    guard case .notHeld = problem else { return self.journalFailed(problem) }
+                    guard case .positionNotInJournal = problem else { return self.journalFailed(problem) }
                     let why = "its journal can't be cut after \(position): \(problem)"
-                    if self.context.hasAutomaticFailover { self.slave.diverged(why) }
-                    self.gone(why)
+                    if self.context.hasAutomaticFailover { self.slave.rebuildDivergedDatabase(why) }
+                    self.reportNeedsSnapshot(why)
                 }
             }
         }
     }
 
-    private func matched() {
-        link.matched(isSound: journalTrouble == nil)
+    private func startReceiving() {
+        link.startAcceptingEvents(isSound: journalWriteError == nil)
         // With a full disk the slave reconnects five times a second, so log only while the journal is writable.
-        if journalTrouble == nil {
-            context.log.record("receiving from the master", ["master": "\(link.address?.description ?? "-")", "after": "\(journal.written)"])
+        if journalWriteError == nil {
+            context.log.logAndAudit("receiving from the master", ["master": "\(link.leaderAddress?.description ?? "-")", "after": "\(journal.writtenPosition)"])
         }
-        slave.replica.startDatabaseIfSettled()
-        link.tell()
+        slave.replica.startDatabaseIfAllowed()
+        link.reportProgress()
         link.processFrames()
     }
 
-    private func gone(_ why: String) {
+    private func reportNeedsSnapshot(_ why: String) {
         link.state = .gone(why)
         // This former master's database is waiting to learn whether its last writes survived. The new master cannot tell, so rebuild.
-        if slave.replica.isWaitingForVerdict { slave.diverged(why) }
-        context.log.warning("the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.written)", "why": why])
-        link.tell()
+        if slave.replica.isAwaitingInDoubtOutcome { slave.rebuildDivergedDatabase(why) }
+        context.log.warning("the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.writtenPosition)", "why": why])
+        link.reportProgress()
         slave.considerSnapshot()
     }
 
     // MARK: The journal
 
     /// Drops the link, because the master's stream does not continue from the reset journal's end.
-    func journalReplaced() {
-        if link.isConnected { link.lost("the journal is being reset") }
+    func journalWasReset() {
+        if link.isConnected { link.dropAndReconnect("the journal is being reset") }
     }
 
     func journalBecameDurable() {
-        if journalTrouble != nil {
+        if journalWriteError != nil {
             context.log.notice("journal writes succeed again")
-            journalTrouble = nil
+            journalWriteError = nil
         }
-        link.tell()
+        link.reportProgress()
     }
 
     func journalFailed(_ problem: JournalProblem) {
         // Every attempt fails the same way until an operator frees space, so log the error once.
-        if journalTrouble != problem.description { context.log.error("the journal can't be written", ["error": problem.description]) }
-        journalTrouble = problem.description
+        if journalWriteError != problem.description { context.log.error("the journal can't be written", ["error": problem.description]) }
+        journalWriteError = problem.description
         link.state = .journalFailed(problem.description)
-        link.lost(problem.description)
+        link.dropAndReconnect(problem.description)
     }
 
     package func stop() {

@@ -16,96 +16,96 @@ import SystemIO
 @LoopActor package final class Replica: CopiedReplica {
 
     package let context: NodeContext
-    private unowned let snapshots: SnapshotServer
+    private unowned let snapshotServer: SnapshotServer
     package let journal: Journal
-    private let relay: LocalBinlogServer
+    private let binlogServer: LocalBinlogServer
     private let applier: Applier
-    private let poll: PositionPoll
+    private let positionPoll: PositionPoll
     package let applyHold: ApplyHold
     package private(set) var isDatabaseUp = false
     /// Whether the database's position has been read and the journal is known to match it.
     package private(set) var isReconciled = false
     private var isPurging = false
-    private var isStarted = false
+    private var hasStartedDatabase = false
     private var isClosed = false
     /// Whether a snapshot of the master has just replaced a diverged database. A journal that contradicts the database is then reset.
-    var holdsCopy = false
+    var hasReplacedDivergedData = false
     /// Whether the database must stay down until a snapshot has replaced it.
-    package var isGivenUp = false
+    package var isAwaitingSnapshot = false
     /// A hook that prepares the database before it becomes a replica, for example by setting a snapshot's position.
-    package var settle: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
+    package var prepareDatabase: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
     /// Called when the database has started applying. Calling `done` lets the node serve clients.
-    package var applies: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
-    package var moved: (@LoopActor () -> Void)?
+    package var onApplyingStarted: @LoopActor (_ done: @escaping @LoopActor (String?) -> Void) -> Void = { $0(nil) }
+    package var onAppliedPositionMoved: (@LoopActor () -> Void)?
     /// Called after each check of the replica threads with the reason they are not applying, or nil if they are.
-    package var looked: (@LoopActor (ApplyFailure?) -> Void)? {
-        get { applier.looked }
-        set { applier.looked = newValue }
+    package var onApplierChecked: (@LoopActor (ApplyFailure?) -> Void)? {
+        get { applier.onChecked }
+        set { applier.onChecked = newValue }
     }
     /// Called when the journal is reset, so that the link's stream no longer continues from its end.
-    var journalReplaced: (@LoopActor () -> Void)?
+    var onJournalReset: (@LoopActor () -> Void)?
     /// Called with a reason when the database contains transactions outside the cluster's log and must be rebuilt.
-    package var diverged: (@LoopActor (String) -> Void)?
+    package var onDiverged: (@LoopActor (String) -> Void)?
     /// Limits applying to the part of the journal that a quorum holds.
-    private var limit = ApplyLimit()
-    package var commitment: CommitLimit { limit.commitment }
+    private var applyLimit = ApplyLimit()
+    package var commitLimit: CommitLimit { applyLimit.commitLimit }
 
     package init(_ context: NodeContext, _ journal: Journal, _ snapshots: SnapshotServer) throws {
         self.context = context
-        self.snapshots = snapshots
+        self.snapshotServer = snapshots
         self.journal = journal
-        relay = try LocalBinlogServer(context.loop, context.log, journal, isOutlived: context.settings.database.mode == .external)
+        binlogServer = try LocalBinlogServer(context.loop, context.log, journal, isOutlived: context.settings.database.mode == .external)
         applier = Applier(context.loop, context.database, context.log)
-        applyHold = ApplyHold(context.loop, relay, journal)
-        poll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
-        poll.goal = { [weak self] in self?.mayApply ?? .start }
-        poll.moved = { [weak self] in self?.moved?() }
-        relay.notReaching = { [weak self] in self?.journalDoesNotReach($0) }
-        relay.damaged = { [weak self] in self?.journalIsDamaged() }
+        applyHold = ApplyHold(context.loop, binlogServer, journal)
+        positionPoll = PositionPoll(context.database, as: .slave, idleMs: min(500, context.settings.replication.heartbeatMs))
+        positionPoll.targetPosition = { [weak self] in self?.highestApplicablePosition ?? .start }
+        positionPoll.onAdvance = { [weak self] in self?.onAppliedPositionMoved?() }
+        binlogServer.onPositionMissing = { [weak self] in self?.journalLacksPosition($0) }
+        binlogServer.onJournalDamaged = { [weak self] in self?.repairJournal() }
     }
 
     /// Reinstalls the journal and position callbacks after another role replaced them.
     func reinstallCallbacks() {
-        journal.grew = { [weak self] in self?.journalGrew() }
-        poll.listen()
+        journal.onGrew = { [weak self] in self?.journalGrew() }
+        positionPoll.observeWaits()
     }
 
     /// Decides when this database may be rebuilt, based on its earlier rebuilds.
-    var rebuildRule = RebuildPolicy()
+    var rebuildPolicy = RebuildPolicy()
 
     var applierState: Applier.State { applier.state }
     /// The reason the database fails to apply the journal, or nil if it is applying or not running.
-    package var trouble: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
+    package var applyFailure: ApplyFailure? { if case .failed(let trouble) = applier.state { trouble } else { nil } }
 
-    package var databaseFailure: String?
+    package var databaseStartFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
-    package var cause: String? { trouble?.description ?? databaseFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" } }
+    package var cannotApplyReason: String? { applyFailure?.description ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" } }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
-    package var skipsRowErrors: Bool { applier.missingRows.isSkippingErrors }
+    package var skipsRowErrors: Bool { applier.memoryErrorSkipper.isSkippingErrors }
 
     package var journalBytes: Int { journal.index.totalBytes }
-    package var isCopied: Bool {
-        get { applier.isCopied }
-        set { applier.isCopied = newValue }
+    package var isBeingCopied: Bool {
+        get { applier.isBeingCopied }
+        set { applier.isBeingCopied = newValue }
     }
 
     /// Whether the end of the node's log is known. With a new journal, it is unknown until the database's position has been read.
-    package var isLogKnown: Bool { isReconciled || !journal.isEmptyAndNew }
+    package var isLogEndKnown: Bool { isReconciled || !journal.isEmptyAndNew }
 
     /// The end of the node's log: the journal's end or the database's position, whichever is later.
-    package var logEnd: Position { max(journal.written, isReconciled ? context.applied.value : .start) }
+    package var logEnd: Position { max(journal.writtenPosition, isReconciled ? context.appliedPosition.value : .start) }
 
     // MARK: Starting
 
     /// Starts the database once it is known whether its last writes as master are kept or rolled back.
-    func startDatabaseIfSettled() {
-        guard !isStarted, !isClosed, !isGivenUp else { return }
-        let unsettled = context.directory.state.unsettled
-        switch InDoubtWrites(upTo: unsettled, journal.history, commitment) {
+    func startDatabaseIfAllowed() {
+        guard !hasStartedDatabase, !isClosed, !isAwaitingSnapshot else { return }
+        let unsettled = context.directory.state.inDoubtWritesEnd
+        switch InDoubtWrites(upTo: unsettled, journal.history, commitLimit) {
         case .kept: startDatabase(rollsBack: false)
         case .undecided: return
-        case .takenBack:
+        case .rolledBack:
             context.log.notice(
                 "rolling back the database's last writes as master, which the cluster does not have", ["upto": "\(unsettled ?? .start)"])
             startDatabase(rollsBack: true)
@@ -113,31 +113,31 @@ import SystemIO
     }
 
     private func startDatabase(rollsBack: Bool) {
-        isStarted = true
-        context.database.server?.start(DatabaseServer.ServerStart(role: .slave, serverID: WriterID.idle(context.id), rollsBack: rollsBack))
+        hasStartedDatabase = true
+        context.database.server?.start(DatabaseServer.StartParameters(role: .slave, serverID: WriterID.nonMasterServerID(context.id), rollsBack: rollsBack))
     }
 
     /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
-    package var isWaitingForVerdict: Bool { !isStarted }
+    package var isAwaitingInDoubtOutcome: Bool { !hasStartedDatabase }
 
     // MARK: The database
 
     /// Makes the database apply the journal. `done` receives an error message or nil.
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) {
         isDatabaseUp = true
-        isStarted = true
-        databaseFailure = nil
-        settle { [weak self] problem in
+        hasStartedDatabase = true
+        databaseStartFailure = nil
+        prepareDatabase { [weak self] problem in
             if let problem { return done(problem) }
-            self?.findPositions(done)
+            self?.configureAndReconcile(done)
         }
     }
 
-    private func findPositions(_ done: @escaping @LoopActor (String?) -> Void) {
-        context.database.configureAsSlave(serverID: WriterID.idle(context.id)) { [weak self] result in
+    private func configureAndReconcile(_ done: @escaping @LoopActor (String?) -> Void) {
+        context.database.configureAsSlave(serverID: WriterID.nonMasterServerID(context.id)) { [weak self] result in
             guard let self else { return }
             if case .failure(let error) = result { return done("the database could not be configured as a slave: \(error)") }
-            self.applier.positions(own: [self.context.id, .unnamed]) { [weak self] result in
+            self.applier.readPositions(own: [self.context.id, .unassigned]) { [weak self] result in
                 switch result {
                 case .failure(let error): done("the database's position could not be read: \(error)")
                 case .success(let positions): self?.reconcile(positions, done)
@@ -155,7 +155,7 @@ import SystemIO
             case .success(false): self?.repairBinlog(positions, done)
             case .success(true):
                 let why = "somebody wrote to this slave's database past its node"
-                self?.diverged?(why)
+                self?.onDiverged?(why)
                 done(why)
             }
         }
@@ -163,8 +163,8 @@ import SystemIO
 
     private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that its binlog has.
-        let isDoubtful = context.directory.machineRestarted && positions.slave < positions.binlog && context.directory.state.unsettled == nil
-        guard isDoubtful || positions.hasOwnTail else { return join(positions, done) }
+        let isDoubtful = context.directory.machineRestarted && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
+        guard isDoubtful || positions.hasOwnTail else { return alignJournal(positions, done) }
         // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode would reject the
         // replayed transactions.
         context.log.warning(
@@ -173,43 +173,43 @@ import SystemIO
         let applied = isDoubtful ? positions.slave : max(positions.slave, positions.binlog)
         // A DDL statement may be applied but unrecorded. Store that fact now, because the reset deletes the binlog that shows it.
         if positions.hasOwnTail {
-            do throws(SystemError) { try context.directory.keep(doubtAfter: applied) } catch { return done("\(error)") }
+            do throws(SystemError) { try context.directory.store(doubtAfter: applied) } catch { return done("\(error)") }
         }
         context.database.binlog.reset(after: applied) { [weak self] result in
             if case .failure(let error) = result { return done("the database's binlog could not be reset: \(error)") }
-            self?.join(Applier.Positions(slave: positions.slave, binlog: applied, hasOwnTail: positions.hasOwnTail), done)
+            self?.alignJournal(Applier.Positions(slave: positions.slave, binlog: applied, hasOwnTail: positions.hasOwnTail), done)
         }
     }
 
     /// Aligns the journal with the database, whose tables now match its positions.
-    private func join(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
+    private func alignJournal(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         let repaired = positions.slave < positions.binlog ? positions.binlog : nil
         let applied = max(positions.slave, positions.binlog)
         // A sequence number truncated in a failover may have been reused since, so compare the whole GTID.
-        let parts = journal.history.contradicts(applied) || context.directory.state.unsettled != nil && !journal.history.holds(applied)
-        if parts, !holdsCopy {
+        let parts = journal.history.contradicts(applied) || context.directory.state.inDoubtWritesEnd != nil && !journal.history.contains(applied)
+        if parts, !hasReplacedDivergedData {
             let why = "its database is at \(applied), which the cluster's log does not hold"
-            diverged?(why)
+            onDiverged?(why)
             return done(why)
         }
         do throws(SystemError) {
             try context.directory.storeBootID()
-            try context.directory.keep(unsettled: nil)
-            if context.directory.state.doubtAfter ?? applied != applied { try context.directory.keep(doubtAfter: nil) }
+            try context.directory.store(unsettled: nil)
+            if context.directory.state.inDoubtDDLAfter ?? applied != applied { try context.directory.store(doubtAfter: nil) }
         } catch {
             return done("\(error)")
         }
         if let repaired { context.log.notice("the database's binlog was ahead of its position table", ["position": "\(repaired)"]) }
-        context.applied.advanced(to: applied)
-        if commitment != .all { committed(.upTo(applied)) }
-        let reaches = !parts && (journal.index.first ?? journal.written) <= applied && applied <= journal.written
-        if reaches || (journal.index.segments.isEmpty && journal.written == applied) { return startApplying(repaired, done) }
-        context.log.notice("the journal is being reset to the database's position", ["journal": "\(journal.written)", "database": "\(applied)"])
+        context.appliedPosition.recordPolledPosition(to: applied)
+        if commitLimit != .all { updateCommitLimit(.upTo(applied)) }
+        let reaches = !parts && (journal.index.startsAfter ?? journal.writtenPosition) <= applied && applied <= journal.writtenPosition
+        if reaches || (journal.index.segments.isEmpty && journal.writtenPosition == applied) { return startApplying(repaired, done) }
+        context.log.notice("the journal is being reset to the database's position", ["journal": "\(journal.writtenPosition)", "database": "\(applied)"])
         // Flush the database first, because after the reset the journal cannot replay what a crash would lose.
         context.database.binlog.flush { [weak self] result in
             if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
             // Drop the link only now: a link opened during the flush would resume after the journal's old end.
-            self?.journalReplaced?()
+            self?.onJournalReset?()
             self?.journal.startOver(after: applied) { [weak self] problem in
                 if let problem { return done("the journal could not be reset: \(problem)") }
                 self?.startApplying(repaired, done)
@@ -218,17 +218,17 @@ import SystemIO
     }
 
     /// Reconciles again, because the database requested a position that the journal does not contain.
-    private func journalDoesNotReach(_ position: Position) {
+    private func journalLacksPosition(_ position: Position) {
         guard isDatabaseUp, isReconciled, !isClosed else { return }
         isReconciled = false
-        snapshots.close("the donor is reconciling its database with its journal")
+        snapshotServer.abortAllTransfers("the donor is reconciling its database with its journal")
         let done: @LoopActor (String?) -> Void = { [weak self] problem in
             guard let self, let problem else { return }
             self.context.log.error("the journal and the database could not be reconciled", ["error": problem])
             // The database will repeat its request, which triggers another attempt.
             self.isReconciled = true
         }
-        applier.positions(own: [context.id, .unnamed]) { [weak self] result in
+        applier.readPositions(own: [context.id, .unassigned]) { [weak self] result in
             switch result {
             case .success(let positions): self?.reconcile(positions, done)
             case .failure(let error): done("\(error)")
@@ -237,9 +237,9 @@ import SystemIO
     }
 
     /// Rescans and repairs the journal as at startup. The database then requests whatever it lacks.
-    private func journalIsDamaged() {
+    private func repairJournal() {
         guard !isClosed else { return }
-        journalReplaced?()
+        onJournalReset?()
         journal.rescan { [weak self] problem in
             guard let self else { return }
             if let problem { return self.context.log.error("the damaged journal can't be repaired", ["error": "\(problem)"]) }
@@ -248,66 +248,66 @@ import SystemIO
     }
 
     private func startApplying(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
-        applier.start(port: relay.port, login: relay.login, repaired: repaired, doubtfulAfter: context.directory.state.doubtAfter) {
+        applier.start(port: binlogServer.port, login: binlogServer.login, repaired: repaired, doubtfulAfter: context.directory.state.inDoubtDDLAfter) {
             [weak self] problem in
             guard let self, !self.isClosed else { return }
             if let problem { return done(problem) }
             self.isReconciled = true
-            self.holdsCopy = false
-            self.poll.start()
-            self.applies(done)
-            self.moved?()
+            self.hasReplacedDivergedData = false
+            self.positionPoll.start()
+            self.onApplyingStarted(done)
+            self.onAppliedPositionMoved?()
         }
     }
 
     package func databaseIsDown() {
         isDatabaseUp = false
         isReconciled = false
-        poll.stop()
+        positionPoll.stop()
         applier.databaseIsDown()
     }
 
     // MARK: Apply limit
 
-    var mayApply: Position { limit.position(written: journal.written, durable: journal.received) }
+    var highestApplicablePosition: Position { applyLimit.lastApplicablePosition(written: journal.writtenPosition, durable: journal.durablePosition) }
 
-    package func committed(_ new: CommitLimit) { if limit.committed(new, applied: context.applied.value) { limitMoved() } }
+    package func updateCommitLimit(_ new: CommitLimit) { if applyLimit.raiseCommitLimit(new, applied: context.appliedPosition.value) { applyLimitMoved() } }
 
     /// Called when the link to the master has ended and everything it sent is written.
     package func linkEnded() {
-        guard commitment == .all else { return }
-        limit.linkEnded(written: journal.written)
-        limitMoved()
+        guard commitLimit == .all else { return }
+        applyLimit.linkEnded(written: journal.writtenPosition)
+        applyLimitMoved()
     }
 
-    private func limitMoved() {
-        journal.isAwaited = commitment != .all
-        limitRelay()
-        poll.goalMoved()
-        startDatabaseIfSettled()
+    private func applyLimitMoved() {
+        journal.syncsEveryBatch = commitLimit != .all
+        updateBinlogServerLimit()
+        positionPoll.targetAdvanced()
+        startDatabaseIfAllowed()
     }
 
     /// Limits the database to transactions that are durable in the journal. If it ran ahead, a crash could leave a gap in the journal.
-    private func limitRelay() {
-        switch commitment {
-        case .all: relay.limit = .max
-        case .upTo: relay.limit = max(mayApply, context.applied.value).sequence
+    private func updateBinlogServerLimit() {
+        switch commitLimit {
+        case .all: binlogServer.sequenceLimit = .max
+        case .upTo: binlogServer.sequenceLimit = max(highestApplicablePosition, context.appliedPosition.value).sequence
         }
     }
 
-    package func becameDurable() {
-        limitRelay()
-        poll.goalMoved()
+    package func journalBecameDurable() {
+        updateBinlogServerLimit()
+        positionPoll.targetAdvanced()
     }
 
     package func journalGrew() {
-        relay.journalGrew()
-        poll.goalMoved()
+        binlogServer.journalGrew()
+        positionPoll.targetAdvanced()
     }
 
     /// Purges applied journal files. The database is flushed first, because it does not sync each commit.
-    package func purge() {
-        let applied = context.applied.value
+    package func purgeAppliedJournal() {
+        let applied = context.appliedPosition.value
         guard isDatabaseUp, isReconciled, !isPurging, journal.index.canPurge(upTo: applied) else { return }
         isPurging = true
         context.database.binlog.flush { [weak self] result in
@@ -323,19 +323,19 @@ import SystemIO
     // MARK: Promotion and shutdown
 
     /// Stops replication and restores durability, once the database has applied the whole journal. `done` receives an error message or nil.
-    package func release(_ done: @escaping @LoopActor (String?) -> Void) {
+    package func releaseForPromotion(_ done: @escaping @LoopActor (String?) -> Void) {
         applier.databaseIsDown()
-        poll.stop()
-        context.database.replica.release { result in
+        positionPoll.stop()
+        context.database.replica.endReplication { result in
             if case .failure(let error) = result { done("the database could not be configured as a master: \(error)") } else { done(nil) }
         }
     }
 
     package func close() {
         isClosed = true
-        poll.stop()
+        positionPoll.stop()
         applier.databaseIsDown()
-        relay.close()
-        (journal.grew, journal.becameDurable, journal.drained, journal.failed) = (nil, nil, nil, nil)
+        binlogServer.close()
+        (journal.onGrew, journal.onBecameDurable, journal.onCapacityFreed, journal.onWriteFailed) = (nil, nil, nil, nil)
     }
 }

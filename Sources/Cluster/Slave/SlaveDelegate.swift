@@ -20,11 +20,11 @@ package import Snapshots
     /// Installs a member list received over the leader's link.
     func install(members text: String, isFromMaster: Bool)
     /// Called when this node's log has become a prefix of the leader's.
-    func logMatches()
+    func logMatchedLeader()
     /// Called when the master reports that this node was removed from the cluster.
-    func wasRemoved()
+    func removedFromCluster()
     /// Called when a master has admitted this node, which overrides an earlier removal.
-    func isMemberAgain()
+    func admittedToCluster()
 }
 
 /// The role of a node that has a leader, or looks for one.
@@ -38,13 +38,13 @@ extension SlaveDelegate {
         ReplyError(.notMaster, "this node is a witness and holds no data; the master is at \(masterDescription)")
     }
 
-    var profile: NodeProfile { NodeProfile(layout: context.layout, problem: localProblem) }
+    var nodeProfile: NodeProfile { NodeProfile(layout: context.clusterWideServerSettings, problem: localProblem) }
 
     /// Refuses a slave that connected to this node instead of the master.
     func refuseLink(_ channel: Channel, of role: String) {
         let known = masterAddress.map { "its master is at \($0)" } ?? "it knows no master now"
         let refusal = LinkRefusal(
-            .notMaster, "node \(context.id) at \(context.address) is a \(role); \(known)", master: masterAddress?.description ?? "")
+            .notMaster, "node \(context.id) at \(context.advertisedAddress) is a \(role); \(known)", master: masterAddress?.description ?? "")
         let frame = Frame.refused(refusal)
         channel.write { frame.encode(into: &$0) }
         channel.closeWhenSent()
@@ -54,9 +54,9 @@ extension SlaveDelegate {
 extension FollowingRole {
     /// The cluster's problem according to the master, or nil if the cluster is healthy.
     package var clusterProblem: String? {
-        guard link.hearsMaster, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
+        guard link.hasRecentHeartbeat, let heartbeat = link.lastHeartbeat else { return "This node does not hear its master." }
         // A master of protocol version 1 sends no problem text, so fall back on the member states in its heartbeat.
-        return link.masterProfile?.problem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.problem).first
+        return link.masterProfile?.healthProblem.map { "The master reports: \($0)" } ?? heartbeat.nodes.lazy.compactMap(\.healthProblem).first
     }
 }
 

@@ -11,39 +11,39 @@ extension SlaveRole: SnapshotJoiner {
     /// Decides whether a snapshot is needed. Call when the master reports its position, or reports that it cannot send the next transaction.
     func considerSnapshot() {
         // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges from its own.
-        if snapshot.isForced, link.isJoined { return snapshot.beginForced() }
-        guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.isHeard else { return }
+        if snapshot.isForced, link.isJoined { return snapshot.beginForcedSnapshot() }
+        guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.hasHeartbeatOnLink else { return }
         let gone: String? = if case .gone(let why) = link.state { why } else { nil }
-        snapshot.consider(
-            SnapshotPolicy.Facts(written: journal.written, applied: context.applied.value, master: heartbeat.position, gone: gone))
+        snapshot.beginIfNeeded(
+            SnapshotPolicy.Inputs(written: journal.writtenPosition, applied: context.appliedPosition.value, master: heartbeat.position, gone: gone))
     }
 
-    package var isTakingSnapshot: Bool { snapshot.isUnderWay }
+    package var isTakingSnapshot: Bool { snapshot.isInProgress }
     /// Whether this node, if elected, could only ship its log and not serve clients.
-    package var cannotServe: Bool { replica.cause != nil || isTakingSnapshot || context.probe.trouble != nil || link.isIncompatible }
-    func suspendLink() { master.suspend() }
-    func resumeLink() { master.resume() }
+    package var cannotServe: Bool { replica.cannotApplyReason != nil || isTakingSnapshot || context.probe.healthProblem != nil || link.hasIncompatibleSettings }
+    func suspendLink() { receiver.suspendReceiving() }
+    func resumeLink() { receiver.resumeReceiving() }
 
     /// The reason this node cannot donate a snapshot, or nil if it can.
     package var snapshotRefusal: String? {
-        if snapshot.isUnderWay { return "it is taking a snapshot itself" }
+        if snapshot.isInProgress { return "it is taking a snapshot itself" }
         guard isDatabaseUp, replica.isReconciled, replica.applierState == .running else { return "its database is not applying the log" }
-        return context.applied.value == .start ? "it has no data yet" : nil
+        return context.appliedPosition.value == .start ? "it has no data yet" : nil
     }
 
-    package func divergedDatabaseReplaced() { replica.holdsCopy = true }
+    package func divergedDatabaseReplaced() { replica.hasReplacedDivergedData = true }
 
     /// Called when a snapshot has replaced the files of a database that was never started.
     func snapshotReplaced() {
-        replica.isGivenUp = false
-        replica.startDatabaseIfSettled()
+        replica.isAwaitingSnapshot = false
+        replica.startDatabaseIfAllowed()
     }
 
-    package var isLogKnown: Bool { replica.isLogKnown }
-    package var written: Position { journal.written }
-    package var promise: JournalMark.Promise { journal.promise }
+    package var isLogEndKnown: Bool { replica.isLogEndKnown }
+    package var writtenPosition: Position { journal.writtenPosition }
+    package var acknowledgedPosition: JournalMark.AcknowledgedLimit { journal.acknowledgedLimit }
     var knownNodes: [NodeStatus] { link.lastHeartbeat?.nodes ?? [] }
-    package var masterAddress: NodeAddress? { link.address }
+    package var masterAddress: NodeAddress? { link.leaderAddress }
 
     func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
         context.database.server?.replaceFiles(work, done: done)

@@ -12,14 +12,14 @@ import SystemIO
 
 /// The role of a node that only votes: it responds to the leader's heartbeats and stores the in-sync set. It holds no data.
 @LoopActor package final class WitnessRole: FollowingRole, Follower {
-    private static let tickMs = 500
+    private static let tickIntervalMs = 500
 
     private let context: NodeContext
-    private unowned let host: any SlaveDelegate
+    private unowned let delegate: any SlaveDelegate
     /// An arbitrary value: a witness refuses every statement before its role is checked.
-    package let role = Role.slave
-    package private(set) lazy var link = LeaderLink(host, for: self)
-    private var timer: TimerID?
+    package let statementRole = Role.slave
+    package private(set) lazy var link = LeaderLink(delegate, for: self)
+    private var tickTimer: TimerID?
     package let notReady: ReplyError? = nil
     package let writeRefusal: ReplyError? = nil
     package let stalenessMs: Int? = nil
@@ -27,54 +27,54 @@ import SystemIO
     /// - Parameter master: the first address to try.
     package init(_ host: any SlaveDelegate, master: NodeAddress?) {
         context = host.context
-        self.host = host
+        self.delegate = host
         if let master { link.follow(master) }
     }
 
     package func begin() {
         link.begin()
-        tickLater()
+        scheduleTick()
     }
 
-    private func tickLater() {
-        timer = context.loop.after(milliseconds: Self.tickMs) { [weak self] in
+    private func scheduleTick() {
+        tickTimer = context.loop.after(milliseconds: Self.tickIntervalMs) { [weak self] in
             guard let self else { return }
             self.link.tick()
-            self.tickLater()
+            self.scheduleTick()
         }
     }
 
     package func stop() {
-        context.loop.cancel(timer)
+        context.loop.cancel(tickTimer)
         link.stop()
     }
 
     // MARK: The link
 
-    package func named(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) { done() }
-    package func joined() { link.resume([]) }
-    package func hungUp() {}
+    package func adoptNodeID(_ id: NodeID, _ done: @escaping @LoopActor () -> Void) { done() }
+    package func leaderAdmittedNode() { link.requestLog([]) }
+    package func linkEnded() {}
 
     package func perform(_ action: ReceiverMachine.Action) {
         switch action {
         case .resumeAt:
-            link.matched()
+            link.startAcceptingEvents()
             context.log.notice("following the master as a witness", ["master": masterDescription])
-            link.tell()
-        case .heard, .committed, .readAnswer, .gone, .format, .append, .dropOpenGroup: break  // a witness holds no log
-        case .send, .joined, .members, .close: break  // handled by the link
+            link.reportProgress()
+        case .heartbeatReceived, .committed, .readAnswer, .binlogMissing, .format, .append, .dropOpenGroup: break  // a witness holds no log
+        case .send, .joined, .storeMemberList, .close: break  // handled by the link
         }
     }
 
     // MARK: Voting
 
     /// The stored in-sync set. A witness votes only for these nodes, because it knows nothing else about any node's log.
-    package var trusted: [NodeID] { context.directory.state.inSync?.members ?? [] }
+    package var inSyncNodes: [NodeID] { context.directory.state.inSyncRecord?.members ?? [] }
 
     /// Stores the leader's in-sync record if it is newer than the stored one. Returns the record now on disk, or nil if storing failed.
-    package func keep(_ record: InSyncRecord) -> InSyncRecord? {
-        guard record.isNewer(than: context.directory.state.inSync) else { return context.directory.state.inSync }
-        do throws(SystemError) { try context.directory.keep(record) } catch {
+    package func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? {
+        guard record.isNewer(than: context.directory.state.inSyncRecord) else { return context.directory.state.inSyncRecord }
+        do throws(SystemError) { try context.directory.store(record) } catch {
             context.log.error("the in-sync set could not be stored, so the master gets no response", ["error": "\(error)"])
             return nil
         }
@@ -82,23 +82,23 @@ import SystemIO
         return record
     }
 
-    private var inSyncDescription: String { trusted.isEmpty ? "-" : trusted.map { "\($0)" }.joined(separator: ",") }
+    private var inSyncDescription: String { inSyncNodes.isEmpty ? "-" : inSyncNodes.map { "\($0)" }.joined(separator: ",") }
 
     // MARK: Status
 
-    package var ack: Frame.Ack {
+    package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: .start, applied: .start, state: .voting, heartbeat: link.heardHeartbeat, members: "\(context.membership.configuration.stamp)")
+            received: .start, applied: .start, state: .voting, heartbeat: link.lastHeartbeatNumber, members: "\(context.membership.configuration.stamp)")
     }
 
     private var state: MemberState { link.state == .receiving ? .voting : link.state.memberState }
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
-            id: context.id, role: .witness, address: context.address, state: state, received: .start, applied: .start, lagMs: nil, lastSeenMs: 0)
+            id: context.id, role: .witness, address: context.advertisedAddress, state: state, received: .start, applied: .start, lagMs: nil, lastSeenMs: 0)
         let heartbeat = link.lastHeartbeat
         return (heartbeat?.nodes ?? []).heard(
-            msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.isHeard, own: own)
+            msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.hasHeartbeatOnLink, own: own)
     }
 
     package var statusFields: [StatusField] {
@@ -106,7 +106,7 @@ import SystemIO
         return [StatusField("in_sync", inSyncDescription), StatusField("link", linkDescription)] + heard
     }
 
-    private var masterDescription: String { link.address?.description ?? "a master that is not known yet" }
+    private var masterDescription: String { link.leaderAddress?.description ?? "a master that is not known yet" }
 
     private var linkDescription: String {
         switch link.state {
@@ -118,7 +118,7 @@ import SystemIO
 
     package var health: Health {
         switch link.state {
-        case .receiving: .well("this witness hears its master, and would vote for these nodes: \(inSyncDescription).")
+        case .receiving: .healthy("this witness hears its master, and would vote for these nodes: \(inSyncDescription).")
         case .connecting, .away: .problem("This witness \(link.unreachableDescription); it tries again, and votes meanwhile.")
         case .refused(let why), .gone(let why), .journalFailed(let why): .problem("This witness was refused by its master: \(why)")
         }
@@ -129,7 +129,7 @@ import SystemIO
     package func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void) { done(nil) }
     package func databaseIsDown() {}
     package func databaseFailed(_ why: String) -> Bool { false }
-    package func linkArrived(_ channel: Channel, rest: [UInt8]) { host.refuseLink(channel, of: "witness") }
-    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(host.witnessRefusal)) }
+    package func linkArrived(_ channel: Channel, rest: [UInt8]) { delegate.refuseLink(channel, of: "witness") }
+    package func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) { done(.failure(delegate.witnessRefusal)) }
 
 }

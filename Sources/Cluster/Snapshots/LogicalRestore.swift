@@ -10,36 +10,36 @@ import TableChecksums
 
 /// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be replaced.
 @LoopActor final class LogicalRestore {
-    private static let retryFirstMs = 1000
-    private static let retryLastMs = 60_000
-    private static let namesMax = 5
+    private static let initialBackoffMs = 1000
+    private static let backoffMsMax = 60_000
+    private static let listedDatabasesMax = 5
 
     private let context: NodeContext
-    private var running: SnapshotLoad?
+    private var currentLoad: SnapshotLoad?
     /// Incremented to invalidate the callbacks of earlier loads.
-    private var loads = 0
-    private var isSettled = false
-    private var retry: TimerID?
-    private var retryMs = 0
+    private var loadGeneration = 0
+    private var isOriginRecorded = false
+    private var retryTimer: TimerID?
+    private var backoffMs = 0
 
     package init(_ context: NodeContext) { self.context = context }
 
-    private func files() throws(MariaDBServerError) -> ExternalFiles { try ExternalFiles(directory: context.directory.path) }
+    private func externalFiles() throws(MariaDBServerError) -> ExternalFiles { try ExternalFiles(directory: context.directory.path) }
 
     // MARK: Origin of the contents
 
     /// Determines whether the external server's databases came from this cluster. Call after connecting, if no load is pending.
     func determineOrigin(_ done: @escaping @LoopActor (String?) -> Void) {
         do {
-            let files = try files()
-            try files.discard()
-            guard try files.origin() != .cluster else { return done(nil) }
-            context.database.contents.userDatabases { [weak self] result in
+            let files = try externalFiles()
+            try files.discardSpool()
+            guard try files.readOrigin() != .cluster else { return done(nil) }
+            context.database.contents.listUserDatabases { [weak self] result in
                 do {
                     let names = try result.get()
-                    if names.isEmpty { try files.keep(.cluster) }
+                    if names.isEmpty { try files.storeOrigin(.cluster) }
                     guard !names.isEmpty, let self else { return done(nil) }
-                    self.checkPosition(files, done)
+                    self.markForeignIfNoGTIDs(files, done)
                 } catch {
                     done("its databases could not be listed: \(error)")
                 }
@@ -50,11 +50,11 @@ import TableChecksums
     }
 
     /// Records that the server's databases did not come from the cluster if the server has neither replicated nor logged a transaction.
-    private func checkPosition(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
+    private func markForeignIfNoGTIDs(_ files: ExternalFiles, _ done: @escaping @LoopActor (String?) -> Void) {
         context.database.readPositions { result in
             do {
                 let found = try result.get()
-                if !found.hasReplicated, !found.hasLogged { try files.keep(.own) }
+                if !found.hasReplicated, !found.hasLogged { try files.storeOrigin(.own) }
                 done(nil)
             } catch {
                 done("its GTID position could not be read: \(error)")
@@ -63,23 +63,23 @@ import TableChecksums
     }
 
     /// Records that the server's databases came from the cluster, unless another origin is stored. Call once replication is running.
-    package func isFollowing() {
-        guard !isSettled, context.applied.value > .start else { return }
-        isSettled = true
+    package func markContentsAsClusterData() {
+        guard !isOriginRecorded, context.appliedPosition.value > .start else { return }
+        isOriginRecorded = true
         do {
-            let files = try files()
-            if try files.origin() == nil { try files.keep(.cluster) }
+            let files = try externalFiles()
+            if try files.readOrigin() == nil { try files.storeOrigin(.cluster) }
         } catch { context.log.warning("the origin of the external databases could not be stored", ["error": "\(error)"]) }
     }
 
     /// Calls `done` with the reason the server's contents must not be replaced, or with nil if they may be.
-    func whyNotReplaceable(_ done: @escaping @LoopActor (String?) -> Void) {
-        context.database.contents.userDatabases { [weak self] result in
+    func checkReplaceable(_ done: @escaping @LoopActor (String?) -> Void) {
+        context.database.contents.listUserDatabases { [weak self] result in
             guard let self else { return }
             do {
                 let names = try result.get()
-                guard !names.isEmpty, try self.files().origin() != .cluster else { return done(nil) }
-                let some = names.sorted().prefix(Self.namesMax).joined(separator: ", ") + (names.count > Self.namesMax ? ", …" : "")
+                guard !names.isEmpty, try self.externalFiles().readOrigin() != .cluster else { return done(nil) }
+                let some = names.sorted().prefix(Self.listedDatabasesMax).joined(separator: ", ") + (names.count > Self.listedDatabasesMax ? ", …" : "")
                 done(
                     """
                     the external database holds databases that are not known to be this cluster's (\(some)), and a snapshot would replace them: \
@@ -93,44 +93,44 @@ import TableChecksums
 
     // MARK: Loading
 
-    package func pending() throws(MariaDBServerError) -> Position? { try files().pending() }
-    func willLoad(_ position: Position) throws(MariaDBServerError) { try files().begin(position) }
-    package func accept() throws(MariaDBServerError) { try files().accept() }
+    package func pendingSnapshotPosition() throws(MariaDBServerError) -> Position? { try externalFiles().pendingLoadPosition() }
+    func markLoadPending(_ position: Position) throws(MariaDBServerError) { try externalFiles().beginLoad(position) }
+    package func markLoadComplete() throws(MariaDBServerError) { try externalFiles().completeLoad() }
 
     /// Replaces the server's databases with the snapshot's, starting from scratch. `done` receives an error message or nil.
     package func load(_ position: Position, _ done: @escaping @LoopActor (String?) -> Void) {
-        databaseIsDown()
-        let number = loads
-        let wait = retryMs
-        retryMs = min(max(retryMs * 2, Self.retryFirstMs), Self.retryLastMs)
-        retry = context.loop.after(milliseconds: wait) { [weak self] in
-            guard let self, self.loads == number else { return }
+        cancelLoad()
+        let number = loadGeneration
+        let wait = backoffMs
+        backoffMs = min(max(backoffMs * 2, Self.initialBackoffMs), Self.backoffMsMax)
+        retryTimer = context.loop.after(milliseconds: wait) { [weak self] in
+            guard let self, self.loadGeneration == number else { return }
             self.context.log.notice("loading the snapshot into the database", ["position": "\(position)"])
-            self.context.database.contents.dropAll(if: { self.loads == number }) { result in
-                guard self.loads == number else { return }
-                if case .failure(let error) = result { done("\(error)") } else { self.run(number, done) }
+            self.context.database.contents.dropAllDatabases(if: { self.loadGeneration == number }) { result in
+                guard self.loadGeneration == number else { return }
+                if case .failure(let error) = result { done("\(error)") } else { self.startLoad(number, done) }
             }
         }
     }
 
-    private func run(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
-        guard loads == number, let target = context.administrator else { return done("the database is down") }
+    private func startLoad(_ number: Int, _ done: @escaping @LoopActor (String?) -> Void) {
+        guard loadGeneration == number, let target = context.adminTarget else { return done("the database is down") }
         let load = SnapshotLoad(directory: context.directory.path, ServerLogin(target)) { [weak self] problem in
             LoopActor.post {
-                guard let self, self.loads == number else { return }
-                self.running = nil
-                if problem == nil { self.retryMs = 0 }
+                guard let self, self.loadGeneration == number else { return }
+                self.currentLoad = nil
+                if problem == nil { self.backoffMs = 0 }
                 done(problem.map { "\($0)" })
             }
         }
-        running = load
+        currentLoad = load
         load.start()
     }
 
-    package func databaseIsDown() {
-        loads += 1
-        context.loop.cancel(retry)
-        running?.cancel()
-        running = nil
+    package func cancelLoad() {
+        loadGeneration += 1
+        context.loop.cancel(retryTimer)
+        currentLoad?.cancel()
+        currentLoad = nil
     }
 }

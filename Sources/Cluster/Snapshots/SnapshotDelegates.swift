@@ -8,13 +8,13 @@ package import ReplicationLog
     /// The reason the database cannot be copied now, or nil if it can.
     var snapshotRefusal: String? { get }
     /// The slave's replica, or nil on a master.
-    var copied: (any CopiedReplica)? { get }
+    var replicaToCopy: (any CopiedReplica)? { get }
 }
 
 /// The replication state of a slave that donates a snapshot.
 @LoopActor package protocol CopiedReplica: AnyObject {
     /// Whether a copy is in progress, during which the appliers may be stopped.
-    var isCopied: Bool { get set }
+    var isBeingCopied: Bool { get set }
     /// The size of the journal, which keeps growing during the copy.
     var journalBytes: Int { get }
 }
@@ -22,11 +22,11 @@ package import ReplicationLog
 /// The services and callbacks that a snapshot transfer needs from the receiving slave.
 @LoopActor package protocol SnapshotJoiner: AnyObject {
     /// Whether the end of the slave's log is known. Until it is, the slave cannot acknowledge transactions.
-    var isLogKnown: Bool { get }
+    var isLogEndKnown: Bool { get }
     /// The end of the slave's log.
-    var written: Position { get }
+    var writtenPosition: Position { get }
     /// The highest position that the slave has acknowledged.
-    var promise: JournalMark.Promise { get }
+    var acknowledgedPosition: JournalMark.AcknowledgedLimit { get }
     /// The nodes as the master last reported them.
     var knownNodes: [NodeStatus] { get }
     var masterAddress: NodeAddress? { get }

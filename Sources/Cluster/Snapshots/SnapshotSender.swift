@@ -16,73 +16,73 @@ extension StreamHash: StreamDigest {}
 
 /// Streams a snapshot of this node's database to one joiner, as fast as the channel accepts it.
 @LoopActor package final class SnapshotSender {
-    package typealias End = Result<Frame.SnapshotDone, LinkRefusal>
+    package typealias Outcome = Result<Frame.SnapshotDone, LinkRefusal>
 
     private static let messageLengthMax = 1000
-    private static let queue = DispatchQueue(label: "ddbnode.snapshot-size")
+    private static let sizeEstimateQueue = DispatchQueue(label: "ddbnode.snapshot-size")
 
     private let context: NodeContext
     private unowned let server: SnapshotServer
     private let channel: Channel
     package let kind: SnapshotKind
     /// The name of the node that receives the snapshot.
-    package let joiner: String
-    private let over: @LoopActor (End) -> Void
+    package let joinerName: String
+    private let onFinished: @LoopActor (Outcome) -> Void
     private var source: SnapshotSource?
     /// The replica being copied, if this node is a slave.
     private var replica: (any CopiedReplica)?
     /// The schema fingerprint at the start of a logical copy.
-    private var definitions: String?
+    private var initialSchemaFingerprint: String?
     /// The number of outstanding read requests. The next pieces are read while one is being sent.
-    private var asked = 0
-    private static let askedMax = 4
-    private var isOver = false
-    private var bytes: UInt64 = 0
+    private var pendingReadCount = 0
+    private static let pendingReadsMax = 4
+    private var isClosed = false
+    private var sentBytes: UInt64 = 0
     private var expectedBytes: UInt64?
     /// The bytes that the receiving node had consumed at `lastProgressMs`.
-    private var taken: UInt64 = 0
-    private var takenMs = 0
+    private var consumedBytes: UInt64 = 0
+    private var lastProgressMs = 0
     private var beganMs = 0
 
     /// `over` is called on completion or failure, unless `close()` is called first.
     package init(
         _ context: NodeContext, _ server: SnapshotServer, _ channel: Channel, _ kind: SnapshotKind, joiner: String,
-        over: @escaping @LoopActor (End) -> Void
+        over: @escaping @LoopActor (Outcome) -> Void
     ) {
         self.context = context
         self.server = server
         self.channel = channel
         self.kind = kind
-        self.joiner = joiner
-        self.over = over
+        self.joinerName = joiner
+        self.onFinished = over
     }
 
-    var progress: String { "\(bytes) bytes to \(joiner)" + (expectedBytes.map { ", of about \(max($0, bytes)) bytes" } ?? "") }
+    var progressDescription: String { "\(sentBytes) bytes to \(joinerName)" + (expectedBytes.map { ", of about \(max($0, sentBytes)) bytes" } ?? "") }
 
-    func isQueued(behind count: Int) { if !channel.isFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) } }
+    func sendQueuePosition(behind count: Int) { if !channel.isOutputFull { send(.snapshotQueued(ahead: UInt32(clamping: count))) } }
 
     /// Starts the copy once this sender is first in the queue.
     package func begin() {
-        guard let target = context.administrator else { return fail("the donor's database is down") }
+        guard let target = context.adminTarget else { return fail("the donor's database is down") }
         if let refusal = server.refusal(kind) { return fail(refusal.explanation) }
-        context.log.notice("giving a snapshot", ["to": joiner, "kind": "\(kind)"])
+        context.log.notice("giving a snapshot", ["to": joinerName, "kind": "\(kind)"])
         beganMs = EventLoop.nowMs()
-        replica = server.host.copied
-        replica?.isCopied = true
+        replica = server.donor.replicaToCopy
+        replica?.isBeingCopied = true
         var options = SnapshotSourceOptions(directory: context.directory.path, login: ServerLogin(target))
         switch kind {
         case .physical:
             options.isReplica = replica != nil
-            start(options)
+            startSource(options)
         case .logical:
             options.kind = .logical
-            holdDefinitions { [weak self] in self?.start(options) }
+            guardAgainstDDL { [weak self] in self?.startSource(options) }
         }
     }
 
     /// Keeps DDL from invalidating a logical copy. A DDL statement that ran during the copy could be in it already, and would fail when
     /// replayed. A slave therefore stops its SQL thread, and a master compares its schema fingerprint afterwards.
-    private func holdDefinitions(_ done: @escaping @LoopActor () -> Void) {
+    private func guardAgainstDDL(_ done: @escaping @LoopActor () -> Void) {
         if replica != nil {
             return context.database.replica.stopApplying { [weak self] result in
                 if case .failure(let error) = result { self?.fail("the donor's SQL thread can't be stopped: \(error)") } else { done() }
@@ -91,43 +91,43 @@ extension StreamHash: StreamDigest {}
         context.database.contents.readSchemaFingerprint { [weak self] result in
             switch result {
             case .success(let mark):
-                self?.definitions = mark
+                self?.initialSchemaFingerprint = mark
                 done()
             case .failure(let error): self?.fail("the donor's schema can't be read: \(error)")
             }
         }
     }
 
-    private func start(_ options: SnapshotSourceOptions) {
-        guard !isOver else { return }
-        let source = SnapshotSource(options, digest: StreamHash()) { [weak self] event in LoopActor.post { self?.heard(event) } }
+    private func startSource(_ options: SnapshotSourceOptions) {
+        guard !isClosed else { return }
+        let source = SnapshotSource(options, digest: StreamHash()) { [weak self] event in LoopActor.post { self?.handleSourceEvent(event) } }
         self.source = source
-        takenMs = EventLoop.nowMs()
+        lastProgressMs = EventLoop.nowMs()
         source.start()
-        context.loop.run(on: Self.queue) {
+        context.loop.run(on: Self.sizeEstimateQueue) {
             SnapshotSource.expectedBytes(options)
         } done: { [weak self] in
             self?.expectedBytes = $0
         }
-        ask()
+        requestMorePieces()
     }
 
-    private func heard(_ event: SnapshotSource.Event) {
-        guard !isOver else { return }
+    private func handleSourceEvent(_ event: SnapshotSource.Event) {
+        guard !isClosed else { return }
         switch event {
         case .piece(let piece):
             // Decrement before the write, which may re-enter through `drained()`.
-            asked -= 1
-            bytes += UInt64(piece.count)
+            pendingReadCount -= 1
+            sentBytes += UInt64(piece.count)
             send(.snapshotData(piece))
-            if !channel.isFull { ask() }
+            if !channel.isOutputFull { requestMorePieces() }
         case .finished(let summary):
-            guard let definitions else { return finish(summary) }
-            self.definitions = nil
+            guard let initialSchemaFingerprint else { return finish(summary) }
+            self.initialSchemaFingerprint = nil
             context.database.contents.readSchemaFingerprint { [weak self] result in
-                guard let self, !self.isOver else { return }
+                guard let self, !self.isClosed else { return }
                 switch result {
-                case .success(definitions): self.finish(summary)
+                case .success(initialSchemaFingerprint): self.finish(summary)
                 case .success: self.fail("the schema changed while the master's database was being copied")
                 case .failure(let error): self.fail("the donor's schema can't be read: \(error)")
                 }
@@ -137,22 +137,22 @@ extension StreamHash: StreamDigest {}
     }
 
     private func finish(_ summary: SnapshotSummary) {
-        context.measures.snapshotsGiven.add(microseconds: (EventLoop.nowMs() - beganMs) * 1000)
-        context.log.notice("snapshot given", ["to": joiner, "bytes": "\(bytes)", "position": "\(summary.position)"])
+        context.counters.snapshotSendTimes.add(microseconds: (EventLoop.nowMs() - beganMs) * 1000)
+        context.log.notice("snapshot given", ["to": joinerName, "bytes": "\(sentBytes)", "position": "\(summary.position)"])
         close()
-        over(.success(Frame.SnapshotDone(bytes: summary.bytes, digest: summary.digest, position: summary.position)))
+        onFinished(.success(Frame.SnapshotDone(bytes: summary.bytes, digest: summary.digest, position: summary.position)))
     }
 
-    private func ask() {
-        guard !isOver, let source else { return }
-        while asked < Self.askedMax {
-            asked += 1
-            source.next()
+    private func requestMorePieces() {
+        guard !isClosed, let source else { return }
+        while pendingReadCount < Self.pendingReadsMax {
+            pendingReadCount += 1
+            source.requestNextPiece()
         }
     }
 
     /// Called when the channel has room again.
-    package func drained() { ask() }
+    package func drained() { requestMorePieces() }
 
     /// Aborts the transfer if the receiving node has stalled, because the last phase of a copy blocks this database's commits until that
     /// node has read the data. Call periodically.
@@ -162,33 +162,33 @@ extension StreamHash: StreamDigest {}
             return fail("the donor's journal is full, and must be applied first")
         }
         // The backup tool may produce no output for a long time, so send a keepalive.
-        isQueued(behind: 0)
+        sendQueuePosition(behind: 0)
         let now = EventLoop.nowMs()
-        if taken != channel.sentTotal || !channel.isFull { (taken, takenMs) = (channel.sentTotal, now) }
-        guard now - takenMs > context.settings.replication.peerTimeoutMs else { return }
-        fail("the joiner read nothing for \(now - takenMs) ms")
+        if consumedBytes != channel.totalBytesSent || !channel.isOutputFull { (consumedBytes, lastProgressMs) = (channel.totalBytesSent, now) }
+        guard now - lastProgressMs > context.settings.replication.peerTimeoutMs else { return }
+        fail("the joiner read nothing for \(now - lastProgressMs) ms")
     }
 
     private func send(_ frame: Frame) { channel.write { frame.encode(into: &$0) } }
 
     package func fail(_ why: String) {
-        guard !isOver else { return }
-        context.measures.snapshotsFailed += 1
-        context.log.error("a snapshot could not be given", ["to": joiner, "why": why])
+        guard !isClosed else { return }
+        context.counters.failedSnapshotCount += 1
+        context.log.error("a snapshot could not be given", ["to": joinerName, "why": why])
         close()
         refuse(LinkRefusal(.snapshotFailed, String(why.prefix(Self.messageLengthMax))))
     }
 
-    package func refuse(_ refusal: LinkRefusal) { over(.failure(refusal)) }
+    package func refuse(_ refusal: LinkRefusal) { onFinished(.failure(refusal)) }
 
     /// Cancels the copy if one is in progress.
     package func close() {
-        guard !isOver else { return }
-        isOver = true
+        guard !isClosed else { return }
+        isClosed = true
         source?.cancel()
         source = nil
-        replica?.isCopied = false
+        replica?.isBeingCopied = false
         replica = nil
-        server.left(self)
+        server.removeSender(self)
     }
 }

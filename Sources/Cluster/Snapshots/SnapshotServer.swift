@@ -9,13 +9,13 @@ package import Replication
 /// Serves snapshots of this node's database to other nodes, one at a time and in arrival order.
 @LoopActor package final class SnapshotServer {
     private let context: NodeContext
-    package private(set) unowned var host: any SnapshotDonor
+    package private(set) unowned var donor: any SnapshotDonor
     private var queue = SnapshotQueue<ObjectIdentifier>()
     private var senders: [ObjectIdentifier: SnapshotSender] = [:]
 
     package init(_ context: NodeContext, for host: any SnapshotDonor) {
         self.context = context
-        self.host = host
+        self.donor = host
     }
 
     /// Returns the reason a snapshot of this kind is unavailable now, or nil if it is available.
@@ -23,28 +23,28 @@ package import Replication
         guard kind == .logical || context.settings.database.mode == .private else {
             return LinkRefusal(.noSnapshot, "its database is external, so its node can't copy its files")
         }
-        return host.snapshotRefusal.map { LinkRefusal(.snapshotFailed, "node \(context.id) can't donate a snapshot now: \($0)") }
+        return donor.snapshotRefusal.map { LinkRefusal(.snapshotFailed, "node \(context.id) can't donate a snapshot now: \($0)") }
     }
 
     /// Starts, queues or refuses a snapshot request.
-    package func give(_ giving: SnapshotSender) {
+    package func enqueue(_ giving: SnapshotSender) {
         if let refusal = refusal(giving.kind) { return giving.refuse(refusal) }
-        queue.joined(ObjectIdentifier(giving))
+        queue.enqueue(ObjectIdentifier(giving))
         senders[ObjectIdentifier(giving)] = giving
         if queue.current == ObjectIdentifier(giving) { giving.begin() } else { reportQueuePositions() }
     }
 
     /// Removes a sender that has finished or was cancelled, and starts the next.
-    package func left(_ giving: SnapshotSender) {
+    package func removeSender(_ giving: SnapshotSender) {
         let wasServed = queue.current == ObjectIdentifier(giving)
-        guard queue.left(ObjectIdentifier(giving)) else { return }
+        guard queue.remove(ObjectIdentifier(giving)) else { return }
         senders[ObjectIdentifier(giving)] = nil
         if wasServed { queue.current.flatMap { senders[$0] }?.begin() }
         reportQueuePositions()
     }
 
     private func reportQueuePositions() {
-        for waiting in queue.waiting { senders[waiting]?.isQueued(behind: queue.ahead(of: waiting) ?? 0) }
+        for waiting in queue.waiting { senders[waiting]?.sendQueuePosition(behind: queue.countAhead(of: waiting) ?? 0) }
     }
 
     /// Checks the current transfer and reports queue positions. Call periodically.
@@ -53,12 +53,12 @@ package import Replication
         reportQueuePositions()
     }
 
-    package var progress: String? { queue.current.flatMap { senders[$0]?.progress } }
+    package var progressDescription: String? { queue.current.flatMap { senders[$0]?.progressDescription } }
     package var statusFields: [StatusField] {
-        [StatusField("snapshot.serving", progress ?? "none"), StatusField("snapshot.waiting", queue.waiting.count)]
+        [StatusField("snapshot.serving", progressDescription ?? "none"), StatusField("snapshot.waiting", queue.waiting.count)]
     }
 
-    package func close(_ why: String) {
+    package func abortAllTransfers(_ why: String) {
         let all = Array(senders.values)
         // Clear the queue first, so that failing one sender does not start the next.
         senders = [:]

@@ -44,7 +44,7 @@ package enum AdminCommand: Equatable, Sendable {
     }
 
     /// Whether the command needs a node that stores data. A witness or a removed node refuses such a command.
-    package var needsData: Bool {
+    package var requiresDatabase: Bool {
         switch self {
         case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions: true
         case .status, .nodes, .events, .remove, .switchover, .reload, .restart, .shutdown: false

@@ -36,7 +36,7 @@ package enum AdminResult: Sendable {
         case .status(let fields): return .table(AdminTable(["name", "value"], fields.map { [$0.name, $0.value.description] }))
         case .nodes(let nodes, let replicas):
             let columns = ["node", "role", "address", "state", "received", "applied", "lag_ms", "last_seen_ms"]
-            return .table(AdminTable(columns, nodes.map(Self.row) + replicas.map(Self.row)))
+            return .table(AdminTable(columns, nodes.map(Self.tableRow) + replicas.map(Self.tableRow)))
         case .table(let table): return .table(table)
         case .removed(let id, let address): return .fields([.number("removed", UInt64(id.rawValue)), .text("address", address.description)])
         case .rebuildBegun(let position): return .fields([.text("rebuild", "begun"), .text("from", position.description)])
@@ -49,22 +49,22 @@ package enum AdminResult: Sendable {
             return .fields([.number("master", UInt64(id.rawValue)), .text("address", address.description), .number("took_ms", UInt64(tookMs))])
         case .failoverPaused(let isPaused): return .fields([.text("failover", isPaused ? "paused" : "resumed")])
         case .reloaded(let changed, let needRestart):
-            return .fields([.text("changed", Self.list(changed)), .text("need_restart", Self.list(needRestart))])
+            return .fields([.text("changed", Self.commaSeparated(changed)), .text("need_restart", Self.commaSeparated(needRestart))])
         case .restartBegun: return .fields([.text("restart", "begun")])
         case .shutdownBegun: return .fields([.text("shutdown", "begun")])
         }
     }
 
     /// Joins configuration keys with commas. An empty list is `-`.
-    package static func list(_ keys: [String]) -> String { keys.isEmpty ? "-" : keys.joined(separator: ",") }
+    package static func commaSeparated(_ keys: [String]) -> String { keys.isEmpty ? "-" : keys.joined(separator: ",") }
 
-    private static func row(_ node: NodeStatus) -> [String?] {
+    private static func tableRow(_ node: NodeStatus) -> [String?] {
         let times: [String?] = [node.lagMs.map { "\($0)" }, node.lastSeenMs.map { "\($0)" }]
-        return ["\(node.id)", node.role.rawValue, node.address, "\(node.state)", "\(node.received)", "\(node.applied)"] + times
+        return ["\(node.id)", node.role.rawValue, node.address, "\(node.state)", "\(node.receivedPosition)", "\(node.appliedPosition)"] + times
     }
 
-    private static func row(_ replica: StockReplica) -> [String?] {
-        ["\(replica.serverID)", "replica", replica.address, "\(MemberState.streaming)", "\(replica.position)", nil, nil, "0"]
+    private static func tableRow(_ replica: StockReplica) -> [String?] {
+        ["\(replica.serverID)", "replica", replica.address, "\(MemberState.streaming)", "\(replica.lastSentPosition)", nil, nil, "0"]
     }
 }
 
@@ -83,7 +83,7 @@ package struct AdminTable: Sendable {
 package struct StockReplica: Sendable {
     package let serverID: UInt32
     let address: String
-    package var position = Position.start
+    package var lastSentPosition = Position.start
 
     package init(serverID: UInt32, address: String) { (self.serverID, self.address) = (serverID, address) }
 }

@@ -32,13 +32,13 @@ package struct StatusField: Equatable, Sendable {
 /// The health of a node or its cluster, with a message for the operator.
 package enum Health: Equatable, Sendable {
     /// The associated text is shown after "All is well: ".
-    case well(String)
+    case healthy(String)
     case problem(String)
 
     /// The message for the operator. Scripts rely on the prefix "All is well" to detect a healthy node.
     package var text: String {
         switch self {
-        case .well(let detail): "All is well: \(detail)"
+        case .healthy(let detail): "All is well: \(detail)"
         case .problem(let sentences): sentences
         }
     }

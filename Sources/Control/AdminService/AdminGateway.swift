@@ -28,15 +28,15 @@ package struct AdminGateway {
         _ command: AdminCommand, for client: ClientIdentity, authorized: @escaping () -> Void = {},
         done: @escaping (Result<AdminResult, ReplyError>) -> Void
     ) {
-        if command.needsData, let refusal = node.facts.dataRefusal { return done(.failure(refusal)) }
+        if command.requiresDatabase, let refusal = node.facts.dataRefusal { return done(.failure(refusal)) }
         let isVerification = if case .verify = command { true } else { false }
-        if isVerification, let error = node.facts.notReady { return done(.failure(error)) }
+        if isVerification, let error = node.facts.notReadyError { return done(.failure(error)) }
         authorize(command, client) { refusal in
             // Audit refusals now. Also audit a verification now, at its start, because it may run for hours.
             if refusal != nil || isVerification, let text = command.auditText { audit(text, by: client, error: refusal, isUnprivileged: true) }
             if let refusal { return done(.failure(refusal)) }
             authorized()
-            node.ask { [handler, number = client.number] in
+            node.callOnNodeLoop { [handler, number = client.clientNumber] in
                 handler.perform(command, client: number, done: $0)
             } done: { (result: Result<AdminResult, ReplyError>) in
                 let error: ReplyError? = if case .failure(let error) = result { error } else { nil }
@@ -46,12 +46,12 @@ package struct AdminGateway {
         }
     }
 
-    package func cancel(for client: ClientIdentity) { LoopActor.post { [handler, number = client.number] in handler.cancel(client: number) } }
+    package func cancel(for client: ClientIdentity) { LoopActor.post { [handler, number = client.clientNumber] in handler.cancel(client: number) } }
 
     /// - Parameter isUnprivileged: whether a client without privileges could cause this audit entry. Such entries are rate-limited.
     package func audit(_ command: String, by client: ClientIdentity, error: ReplyError?, isUnprivileged: Bool = false) {
-        log.record(
-            "an operator's command", ["command": command, "by": client.auditName, "answer": error?.text ?? "ok"], isUnprivileged: isUnprivileged)
+        log.logAndAudit(
+            "an operator's command", ["command": command, "by": client.auditName, "answer": error?.messageText ?? "ok"], isUnprivileged: isUnprivileged)
     }
 
     private func authorize(_ command: AdminCommand, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {

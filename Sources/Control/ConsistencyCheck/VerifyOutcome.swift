@@ -21,7 +21,7 @@ package struct VerifyOutcome {
         package let detail: String?
     }
 
-    package static let columns = ["database", "table", "node", "rows", "state", "detail"]
+    package static let columnNames = ["database", "table", "node", "rows", "state", "detail"]
 
     package var lines: [Line] = []
     /// The log position of the last snapshot in which tables were compared.
@@ -29,9 +29,9 @@ package struct VerifyOutcome {
     /// The error that prevented any comparison, or nil if there was none.
     package var error: ReplyError?
 
-    package func count(_ state: State) -> Int { lines.count { $0.state == state } }
+    package func lineCount(_ state: State) -> Int { lines.count { $0.state == state } }
 
-    package var rows: [[String?]] {
+    package var tableRows: [[String?]] {
         lines.sorted { a, b in (a.name?.description ?? "\u{10FFFF}", a.node) < (b.name?.description ?? "\u{10FFFF}", b.node) }.map { line in
             [
                 line.name?.database, line.name?.table, "\(line.node)", line.rows.map { "\($0)" }, line.state.rawValue, line.detail,
@@ -40,10 +40,10 @@ package struct VerifyOutcome {
     }
 
     /// Returns the known differences updated with this result. Entries for nodes and tables that were not compared are unchanged.
-    package func added(to before: KnownDifferences, _ scope: VerifyScope) -> KnownDifferences {
+    package func addingDifferences(to before: KnownDifferences, _ scope: VerifyScope) -> KnownDifferences {
         var known = before
         let unverified = lines.filter { $0.state == .unverified }
-        known.verified(
+        known.replaceEntries(
             { old in
                 (scope.database ?? old.name.database) == old.name.database && (scope.table == nil || scope.table == old.name.table)
                     && !unverified.contains { $0.node == old.node && ($0.name ?? old.name) == old.name }
@@ -52,10 +52,10 @@ package struct VerifyOutcome {
     }
 
     /// A one-line summary for the log and `.status`.
-    package var explanation: String {
-        if let error { return "not done: \(error.text)" }
+    package var summary: String {
+        if let error { return "not done: \(error.messageText)" }
         let nodes = Set(lines.map(\.node)).count
-        let counts = [State.same, .differs, .skipped, .unverified].filter { count($0) > 0 }.map { "\(count($0)) \($0.rawValue)" }
+        let counts = [State.same, .differs, .skipped, .unverified].filter { lineCount($0) > 0 }.map { "\(lineCount($0)) \($0.rawValue)" }
         return "done at \(position): \(counts.joined(separator: ", ")) on \(nodes) node\(nodes == 1 ? "" : "s")"
     }
 }

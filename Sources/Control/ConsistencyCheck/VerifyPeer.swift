@@ -10,13 +10,13 @@ import TableChecksums
 
 /// Another node that takes part in a verification. It has its own connection, authenticated with the cluster secret if one is set.
 @LoopActor final class VerifyPeer: VerifyParticipant {
-    private static let connectMs = 3000
+    private static let connectTimeoutMs = 3000
     /// Returns the response timeout, which exceeds the longest time that the request can take on the peer.
-    private static func answerMs(_ request: VerifyRequest) -> Int {
+    private static func responseTimeoutMs(_ request: VerifyRequest) -> Int {
         switch request {
-        case .nodes, .prepare, .names, .shape, .hold, .snapshot, .snapshotAt, .endSnapshot, .cut, .list: (ChecksumSQL.statementSeconds + 30) * 1000
-        case .keep: connectMs
-        case .sum(_, let range): ((range == .all ? ChecksumSQL.wholeTableSeconds : ChecksumSQL.statementSeconds) + 30) * 1000
+        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows: (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
+        case .storeDifferences: connectTimeoutMs
+        case .checksum(_, let range): ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
         }
     }
 
@@ -24,9 +24,9 @@ import TableChecksums
     private let id: NodeID
     private let address: String
     private var channel: PeerChannel?
-    private var greeting: Answer<Void>?
-    private var pending: Answer<VerifyReply>?
-    private var why = "the connection to it was closed"
+    private var pendingHandshake: OneShotResult<Void>?
+    private var pendingReply: OneShotResult<VerifyReply>?
+    private var closeReason = "the connection to it was closed"
 
     package init(_ context: NodeContext, _ id: NodeID, _ address: String) {
         self.context = context
@@ -35,35 +35,35 @@ import TableChecksums
     }
 
     package func connect() async throws(VerifyError) {
-        guard let target = NodeAddress(address) else { throw .lost("its address \(address) can't be read") }
-        let greeting = Answer<Void>()
-        self.greeting = greeting
+        guard let target = NodeAddress(address) else { throw .nodeLost("its address \(address) can't be read") }
+        let greeting = OneShotResult<Void>()
+        self.pendingHandshake = greeting
         do throws(Digests.NoRandomness) {
-            channel = try PeerChannel(context, id, at: target, connectMs: Self.connectMs) { [weak self] in self?.heard($0) }
+            channel = try PeerChannel(context, id, at: target, connectMs: Self.connectTimeoutMs) { [weak self] in self?.handleChannelEvent($0) }
         } catch {
-            throw .lost("\(error)")
+            throw .nodeLost("\(error)")
         }
-        let timer = context.loop.after(milliseconds: 2 * Self.connectMs) { [weak self] in self?.fail("no handshake within \(2 * Self.connectMs) ms") }
+        let timer = context.loop.after(milliseconds: 2 * Self.connectTimeoutMs) { [weak self] in self?.fail("no handshake within \(2 * Self.connectTimeoutMs) ms") }
         defer { context.loop.cancel(timer) }
         try await greeting.value()
     }
 
-    package func ask(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
-        guard let channel else { throw .lost(why) }
-        let answer = Answer<VerifyReply>()
-        pending = answer
-        let limit = Self.answerMs(request)
+    package func perform(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
+        guard let channel else { throw .nodeLost(closeReason) }
+        let answer = OneShotResult<VerifyReply>()
+        pendingReply = answer
+        let limit = Self.responseTimeoutMs(request)
         let timer = context.loop.after(milliseconds: limit) { [weak self] in self?.fail("it did not answer in \(limit) ms") }
         defer { context.loop.cancel(timer) }
-        channel.ask(.verify(request))
+        channel.sendRequest(.verify(request))
         return try await answer.value()
     }
 
-    private func heard(_ event: PeerChannel.Event) {
+    private func handleChannelEvent(_ event: PeerChannel.Event) {
         switch event {
-        case .ready: greeting?.give(.success(()))
-        case .answered(.response(let rows)): pending?.give(.success(VerifyReply(rows: rows)))
-        case .answered(.requestFailed(let fields)): pending?.give(.failure(VerifyError(fields)))
+        case .ready: pendingHandshake?.resolve(.success(()))
+        case .answered(.response(let rows)): pendingReply?.resolve(.success(VerifyReply(rows: rows)))
+        case .answered(.requestFailed(let fields)): pendingReply?.resolve(.failure(VerifyError(fields)))
         case .answered: fail("it sent an invalid response")
         case .snapshot: break  // Snapshots are requested only over a separate connection.
         case .ended(let why): fail(why.explanation)
@@ -71,14 +71,14 @@ import TableChecksums
     }
 
     private func fail(_ explanation: String) {
-        why = explanation
+        closeReason = explanation
         close()
     }
 
     package func close() {
         channel?.close()
         channel = nil
-        greeting?.give(.failure(.lost(why)))
-        pending?.give(.failure(.lost(why)))
+        pendingHandshake?.resolve(.failure(.nodeLost(closeReason)))
+        pendingReply?.resolve(.failure(.nodeLost(closeReason)))
     }
 }

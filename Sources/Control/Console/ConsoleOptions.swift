@@ -1,7 +1,7 @@
 package import ClusterModel
 
 package struct ConsoleOptions: Sendable {
-    package var place: NodeEndpoint
+    package var endpoint: NodeEndpoint
     /// The SQL to run before exiting. Each element may contain several statements. If empty, statements are read from standard input.
     package var statements: [String]
     /// The output format. If nil, it is `table` on a terminal and `tsv` otherwise.
@@ -13,23 +13,23 @@ package struct ConsoleOptions: Sendable {
     /// The TLS settings, or nil to connect without TLS.
     package var tls: ConsoleTLS?
     /// Whether a script continues after a failed statement.
-    package var goesOn: Bool
+    package var continuesAfterError: Bool
     /// Whether to reconnect to the master if the node at `endpoint` is not the master.
-    package var onMaster = false
+    package var connectsToMaster = false
     /// Whether the console runs in the node's own process and shares its terminal.
-    package var insideNode: Bool
+    package var runsInsideNode: Bool
 
     package init(
         place: NodeEndpoint, statements: [String] = [], format: OutputFormat? = nil, user: String? = nil, password: String? = nil,
         goesOn: Bool = false, insideNode: Bool = false
     ) {
-        self.place = place
+        self.endpoint = place
         self.statements = statements
         self.format = format
         self.user = user
         self.password = password
-        self.goesOn = goesOn
-        self.insideNode = insideNode
+        self.continuesAfterError = goesOn
+        self.runsInsideNode = insideNode
     }
 }
 

@@ -3,7 +3,7 @@ struct DisplayText: Equatable {
     private(set) var bytes: [UInt8] = []
     private(set) var width = 0
     /// Whether the value was truncated. If so, it ends with an ellipsis.
-    private(set) var isCut = false
+    private(set) var isTruncated = false
 
     /// Escapes control characters and replaces invalid UTF-8 with U+FFFD.
     init(_ value: some Collection<UInt8>, widthMax: Int = .max) {
@@ -14,7 +14,7 @@ struct DisplayText: Equatable {
         }
         var iterator = value.makeIterator()
         var decoder = UTF8()
-        while !isCut {
+        while !isTruncated {
             switch decoder.decode(&iterator) {
             case .scalarValue(let scalar): append(scalar, widthMax)
             case .error: append("\u{FFFD}", widthMax)
@@ -27,15 +27,15 @@ struct DisplayText: Equatable {
         let escape = Self.escape(of: scalar)
         let columns = escape?.utf8.count ?? Self.width(of: scalar)
         guard width + columns <= widthMax else {
-            cut(widthMax)
+            truncateWithEllipsis(widthMax)
             return
         }
         bytes.append(contentsOf: escape.map { Array($0.utf8) } ?? Array(String(scalar).utf8))
         width += columns
     }
 
-    private mutating func cut(_ widthMax: Int) {
-        isCut = true
+    private mutating func truncateWithEllipsis(_ widthMax: Int) {
+        isTruncated = true
         // Remove characters until the ellipsis fits.
         while width >= widthMax, let last = String(decoding: bytes, as: UTF8.self).unicodeScalars.last {
             bytes.removeLast(String(last).utf8.count)

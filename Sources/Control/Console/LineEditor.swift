@@ -3,7 +3,7 @@ import Glibc
 
 /// Reads lines from the terminal, with editing, completion and history. Only one editor may be in use at a time.
 struct LineEditor {
-    private static let historyMax: Int32 = 1000
+    private static let historyEntriesMax: Int32 = 1000
 
     private let historyPath: String?
 
@@ -17,7 +17,7 @@ struct LineEditor {
         restoreTerminalAtExit()
         rl_attempted_completion_function = completeWord
         using_history()
-        stifle_history(Self.historyMax)
+        stifle_history(Self.historyEntriesMax)
         historyPath = getenv("HOME").map { String(cString: $0) + "/.ddbnode_history" }
         if let historyPath { read_history(historyPath) }
     }
@@ -25,9 +25,9 @@ struct LineEditor {
     func readLine(prompt: String, continues: Bool) -> PromptLine.Line { PromptLine.shared.read(prompt: prompt, continues: continues) }
 
     /// Adds a statement to the history and saves the history file, unless the statement may contain a password.
-    func remember(_ statement: [UInt8]) {
+    func addToHistory(_ statement: [UInt8]) {
         let text = String(decoding: statement, as: UTF8.self)
-        guard !HistoryRule.mayHoldSecret(text), !text.isEmpty, text.utf8.count <= 64 << 10 else { return }
+        guard !HistoryRule.mayContainPassword(text), !text.isEmpty, text.utf8.count <= 64 << 10 else { return }
         add_history(text)
         guard let historyPath else { return }
         // Create the file with mode 0600 before writing, so that other users can never read it.
@@ -40,29 +40,29 @@ struct LineEditor {
 }
 
 enum HistoryRule {
-    static func mayHoldSecret(_ statement: String) -> Bool {
+    static func mayContainPassword(_ statement: String) -> Bool {
         let text = statement.lowercased()
         return text.hasPrefix(".auth") || text.contains("password") || text.contains("identified")
     }
 }
 
 // The settings to restore at exit. Another thread may exit the process while the editor has the terminal in raw mode.
-nonisolated(unsafe) private var terminalAtStart = termios()
+nonisolated(unsafe) private var originalTerminalSettings = termios()
 
 private func restoreTerminalAtExit() {
-    guard tcgetattr(0, &terminalAtStart) == 0 else { return }
-    atexit { tcsetattr(0, TCSANOW, &terminalAtStart) }
+    guard tcgetattr(0, &originalTerminalSettings) == 0 else { return }
+    atexit { tcsetattr(0, TCSANOW, &originalTerminalSettings) }
 }
 
 // This is global because libedit fetches the candidates through a C callback. Only the editor's thread accesses it.
-nonisolated(unsafe) private var candidates: [String] = []
+nonisolated(unsafe) private var completionCandidates: [String] = []
 
 private func completeWord(_ word: UnsafePointer<CChar>?, _ start: Int32, _ end: Int32) -> UnsafeMutablePointer<UnsafeMutablePointer<CChar>?>? {
     // Disable the fallback to file name completion.
     rl_attempted_completion_over = 1
     guard let word else { return nil }
-    candidates = Completion.candidates(for: String(cString: word), atLineStart: start == 0)
+    completionCandidates = Completion.candidates(for: String(cString: word), atLineStart: start == 0)
     return rl_completion_matches(word) { _, index in
-        index < candidates.count ? strdup(candidates[Int(index)]) : nil
+        index < completionCandidates.count ? strdup(completionCandidates[Int(index)]) : nil
     }
 }

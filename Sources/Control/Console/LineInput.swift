@@ -14,25 +14,25 @@ final class LineInput {
 
     private let descriptor: Int32
     private var buffer: [UInt8] = []
-    private var head = 0
-    private var searched = 0
-    private var hasEnded = false
+    private var lineStartIndex = 0
+    private var searchStartIndex = 0
+    private var hasReachedEOF = false
 
     init(_ descriptor: Int32) { self.descriptor = descriptor }
 
     func next() -> Line {
         while true {
-            if let end = buffer[searched...].firstIndex(of: 0x0A) {
-                defer { (head, searched) = (end + 1, end + 1) }
-                return line(head..<end)
+            if let end = buffer[searchStartIndex...].firstIndex(of: 0x0A) {
+                defer { (lineStartIndex, searchStartIndex) = (end + 1, end + 1) }
+                return line(lineStartIndex..<end)
             }
-            searched = buffer.count
-            if buffer.count - head > Self.lineBytesMax { return .tooLong }
-            if hasEnded || !fill() {
-                hasEnded = true
-                guard head < buffer.count else { return .end }
-                defer { head = buffer.count }
-                return line(head..<buffer.count)
+            searchStartIndex = buffer.count
+            if buffer.count - lineStartIndex > Self.lineBytesMax { return .tooLong }
+            if hasReachedEOF || !fillBuffer() {
+                hasReachedEOF = true
+                guard lineStartIndex < buffer.count else { return .end }
+                defer { lineStartIndex = buffer.count }
+                return line(lineStartIndex..<buffer.count)
             }
         }
     }
@@ -43,9 +43,9 @@ final class LineInput {
     }
 
     /// Reads more input. Returns false at the end of input or on an error.
-    private func fill() -> Bool {
-        buffer.removeFirst(head)
-        (searched, head) = (searched - head, 0)
+    private func fillBuffer() -> Bool {
+        buffer.removeFirst(lineStartIndex)
+        (searchStartIndex, lineStartIndex) = (searchStartIndex - lineStartIndex, 0)
         var chunk = [UInt8](repeating: 0, count: 64 << 10)
         while true {
             let count = chunk.withUnsafeMutableBytes { read(descriptor, $0.baseAddress, $0.count) }

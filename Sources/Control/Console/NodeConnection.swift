@@ -21,27 +21,27 @@ final class NodeConnection {
         }
     }
 
-    private static let connectSecondsMax = 10
+    private static let connectTimeoutSeconds = 10
 
     private let descriptor: Int32
     private var transport: BlockingTransport?
-    private var chunk = [UInt8](repeating: 0, count: BlockingTransport.chunkBytesMax)
+    private var receiveBuffer = [UInt8](repeating: 0, count: BlockingTransport.chunkBytesMax)
 
     private init(descriptor: Int32) { self.descriptor = descriptor }
 
     deinit { Glibc.close(descriptor) }
 
     /// A closure with which another thread can shut down the connection and so interrupt `receive`.
-    var interrupter: @Sendable () -> Void { { [descriptor] in shutdown(descriptor, Int32(SHUT_RDWR)) } }
+    var interruptHandler: @Sendable () -> Void { { [descriptor] in shutdown(descriptor, Int32(SHUT_RDWR)) } }
 
     /// - Parameter tls: Applies only to a TCP address. The Unix socket in a data directory needs no TLS.
     static func open(_ place: NodeEndpoint, _ tls: ConsoleTLS?) throws(Failure) -> NodeConnection {
         switch place {
         case .address(let address):
             let connection = try open(address)
-            if let tls { try connection.secure(by: tls, host: address.host) }
+            if let tls { try connection.startTLS(by: tls, host: address.host) }
             return connection
-        case .folder(let path):
+        case .dataDirectory(let path):
             let descriptor = ddb_connect_in(path, NodeEndpoint.socketName)
             guard descriptor >= 0 else { throw Failure(code: errno) }
             return NodeConnection(descriptor: descriptor)
@@ -75,46 +75,46 @@ final class NodeConnection {
         setsockopt(descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
         setsockopt(descriptor, SOL_SOCKET, SO_KEEPALIVE, &on, socklen_t(MemoryLayout<Int32>.size))
         // On Linux, the send timeout also applies to `connect`.
-        setSendLimit(descriptor, seconds: connectSecondsMax)
+        setSendTimeout(descriptor, seconds: connectTimeoutSeconds)
         guard Glibc.connect(descriptor, info.ai_addr, info.ai_addrlen) == 0 else {
             let code = errno
             Glibc.close(descriptor)
-            return .failure(code == EINPROGRESS ? Failure("no answer in \(connectSecondsMax) s") : Failure(code: code))
+            return .failure(code == EINPROGRESS ? Failure("no answer in \(connectTimeoutSeconds) s") : Failure(code: code))
         }
-        setSendLimit(descriptor, seconds: 0)
+        setSendTimeout(descriptor, seconds: 0)
         return .success(descriptor)
     }
 
-    private static func setSendLimit(_ descriptor: Int32, seconds: Int) {
+    private static func setSendTimeout(_ descriptor: Int32, seconds: Int) {
         var limit = timeval(tv_sec: seconds, tv_usec: 0)
         setsockopt(descriptor, SOL_SOCKET, SO_SNDTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
     }
 
-    private func secure(by settings: ConsoleTLS, host: String) throws(Failure) {
+    private func startTLS(by settings: ConsoleTLS, host: String) throws(Failure) {
         let new: BlockingTransport
         let first: [UInt8]
         do throws(TransportError) {
-            new = BlockingTransport(try settings.transport(to: host))
-            first = try new.begin()
+            new = BlockingTransport(try settings.makeTransport(to: host))
+            first = try new.beginHandshake()
         } catch {
             throw Failure(error)
         }
         transport = new
-        try sendPlain(first)
-        while !new.isReady {
-            guard isReadable(within: Int32(Self.connectSecondsMax * 1000)) else { throw Failure("no TLS response in \(Self.connectSecondsMax) s") }
+        try writeToSocket(first)
+        while !new.isHandshakeComplete {
+            guard isReadable(within: Int32(Self.connectTimeoutSeconds * 1000)) else { throw Failure("no TLS response in \(Self.connectTimeoutSeconds) s") }
             _ = try receiveOnce { _ in }
         }
     }
 
     func send(_ bytes: [UInt8]) throws(Failure) {
-        guard let transport else { return try sendPlain(bytes) }
+        guard let transport else { return try writeToSocket(bytes) }
         let sealed: [UInt8]
-        do throws(TransportError) { sealed = try transport.sealed(bytes) } catch { throw Failure(error) }
-        try sendPlain(sealed)
+        do throws(TransportError) { sealed = try transport.encrypt(bytes) } catch { throw Failure(error) }
+        try writeToSocket(sealed)
     }
 
-    private func sendPlain(_ bytes: [UInt8]) throws(Failure) {
+    private func writeToSocket(_ bytes: [UInt8]) throws(Failure) {
         var rest = bytes[...]
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { Glibc.send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
@@ -127,7 +127,7 @@ final class NodeConnection {
 
     /// Performs one blocking read. Returns false if it produced no application data.
     private func receiveOnce(_ use: (UnsafeRawBufferPointer) -> Void) throws(Failure) -> Bool {
-        let count = chunk.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, 0) }
+        let count = receiveBuffer.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, 0) }
         if count == 0 { throw Failure("the node closed it") }
         guard count > 0 else {
             if errno == EINTR { return false }
@@ -138,17 +138,17 @@ final class NodeConnection {
 
     private func open(_ count: Int, _ use: (UnsafeRawBufferPointer) -> Void) throws(Failure) -> Bool {
         guard let transport else {
-            chunk.withUnsafeBytes { use(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
+            receiveBuffer.withUnsafeBytes { use(UnsafeRawBufferPointer(rebasing: $0[..<count])) }
             return true
         }
-        let opened: BlockingTransport.Opened
-        do throws(TransportError) { opened = try transport.open(chunk[..<count]) } catch { throw Failure(error) }
-        if !opened.answer.isEmpty { try sendPlain(opened.answer) }
-        guard !opened.bytes.isEmpty else {
-            if opened.isLast { throw Failure("the node closed it") }
+        let opened: BlockingTransport.DecryptionResult
+        do throws(TransportError) { opened = try transport.decrypt(receiveBuffer[..<count]) } catch { throw Failure(error) }
+        if !opened.replyRecords.isEmpty { try writeToSocket(opened.replyRecords) }
+        guard !opened.plaintext.isEmpty else {
+            if opened.isEndOfStream { throw Failure("the node closed it") }
             return false
         }
-        opened.bytes.withUnsafeBytes(use)
+        opened.plaintext.withUnsafeBytes(use)
         return true
     }
 
@@ -162,7 +162,7 @@ final class NodeConnection {
     func unsolicitedData() -> [UInt8]? {
         var words: [UInt8] = []
         while words.count < 4096 {
-            let count = chunk.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT)) }
+            let count = receiveBuffer.withUnsafeMutableBytes { recv(descriptor, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT)) }
             if count > 0 {
                 do throws(Failure) { _ = try open(count) { words.append(contentsOf: $0) } } catch { return words }
                 errno = 0

@@ -18,7 +18,7 @@ struct NodeSession {
     private var reader = ReplyReader(lineBytesMax: Self.lineBytesMax)
     private var framer = ReplyFramer()
     /// Whether the node replies in JSON, which is copied to the output unchanged.
-    private(set) var isJSON = false
+    private(set) var repliesInJSON = false
 
     static func open(_ place: NodeEndpoint, _ tls: ConsoleTLS?) throws(NodeConnection.Failure) -> NodeSession {
         NodeSession(connection: try NodeConnection.open(place, tls))
@@ -27,7 +27,7 @@ struct NodeSession {
     private init(connection: NodeConnection) { self.connection = connection }
 
     /// A closure that interrupts the running statement by closing the connection.
-    var interrupter: @Sendable () -> Void { connection.interrupter }
+    var interruptHandler: @Sendable () -> Void { connection.interruptHandler }
 
     /// Returns the reason if the connection failed or was closed while idle, and otherwise nil.
     func disconnectReason() -> String? {
@@ -42,8 +42,8 @@ struct NodeSession {
         let clock = ContinuousClock()
         let start = clock.now
         do {
-            try connection.send(Self.line(of: request))
-            return isJSON ? try forward(to: out) : try receive { printer.show($0, after: clock.now - start) }
+            try connection.send(Self.framedBytes(of: request))
+            return repliesInJSON ? try copyJSONReply(to: out) : try receiveResponse { printer.show($0, after: clock.now - start) }
         } catch {
             out.flush()
             return .lost(error.reason)
@@ -51,34 +51,34 @@ struct NodeSession {
     }
 
     /// Sends an internal command and returns its reply without printing it. Returns nil if the connection failed.
-    mutating func ask(_ command: String) -> ReplyEvent? {
+    mutating func sendCommand(_ command: String) -> ReplyEvent? {
         var reply: ReplyEvent?
-        guard (try? connection.send(Array("\(command)\n".utf8))) != nil, (try? receive { reply = $0 }) != nil else { return nil }
+        guard (try? connection.send(Array("\(command)\n".utf8))) != nil, (try? receiveResponse { reply = $0 }) != nil else { return nil }
         return reply
     }
 
     /// Switches the node's reply format to JSON or back to `tsv`.
     mutating func setJSON(_ isJSON: Bool) -> Outcome {
-        guard isJSON != self.isJSON else { return .succeeded }
+        guard isJSON != self.repliesInJSON else { return .succeeded }
         let format: ReplyFormat = isJSON ? .json : .tsv
         do {
             try connection.send(Array(".format \(format.rawValue)\n".utf8))
             // Switch before reading the reply, because the node answers `.format` in the new format.
-            self.isJSON = isJSON
-            return isJSON ? try forward(to: nil) : try receive { _ in }
+            self.repliesInJSON = isJSON
+            return isJSON ? try copyJSONReply(to: nil) : try receiveResponse { _ in }
         } catch {
             return .lost(error.reason)
         }
     }
 
     /// Frames a request. A statement that contains line breaks is prefixed with `.sql` and its length.
-    static func line(of request: [UInt8]) -> [UInt8] {
+    static func framedBytes(of request: [UInt8]) -> [UInt8] {
         guard request.contains(where: { $0 == 0x0A || $0 == 0x0D }) else { return request + [0x0A] }
         return Array(".sql \(request.count)\n".utf8) + request + [0x0A]
     }
 
     /// Passes events to `show` until the response is complete.
-    private mutating func receive(_ show: (ReplyEvent) -> Void) throws(NodeConnection.Failure) -> Outcome {
+    private mutating func receiveResponse(_ show: (ReplyEvent) -> Void) throws(NodeConnection.Failure) -> Outcome {
         while true {
             while let event = try nextEvent() {
                 show(event)
@@ -104,11 +104,11 @@ struct NodeSession {
     }
 
     /// Copies one JSON reply to `out`.
-    private mutating func forward(to out: Output?) throws(NodeConnection.Failure) -> Outcome {
+    private mutating func copyJSONReply(to out: Output?) throws(NodeConnection.Failure) -> Outcome {
         var whole: FramedReply?
         while whole == nil {
             try connection.receive { bytes in
-                let (count, reply) = framer.take(bytes)
+                let (count, reply) = framer.scan(bytes)
                 out?.write(bytes[..<count])
                 whole = reply
             }

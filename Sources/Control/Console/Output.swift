@@ -7,7 +7,7 @@ final class Output {
     private static let bufferBytesMax = 64 << 10
 
     /// Whether a write has failed, typically because the reader is gone. Further output is discarded.
-    private(set) var isBroken = false
+    private(set) var hasWriteFailed = false
 
     init(_ descriptor: Int32) { self.descriptor = descriptor }
 
@@ -22,9 +22,9 @@ final class Output {
 
     func flush() {
         var rest = buffer[...]
-        while !rest.isEmpty, !isBroken {
+        while !rest.isEmpty, !hasWriteFailed {
             let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
-            if count > 0 { rest = rest.dropFirst(count) } else if errno != EINTR { isBroken = true }
+            if count > 0 { rest = rest.dropFirst(count) } else if errno != EINTR { hasWriteFailed = true }
         }
         buffer.removeAll(keepingCapacity: true)
     }

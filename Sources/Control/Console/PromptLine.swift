@@ -9,21 +9,21 @@ package final class PromptLine: Sendable {
     /// The single instance, because a process has only one terminal.
     package static let shared = PromptLine()
 
-    private static let waitingBytesMax = 256 << 10
+    private static let queuedOutputBytesMax = 256 << 10
 
     private struct State {
         var isOpen = false
         var hasText = false
         var isInterrupted = false
         /// Cancels the running statement. Nil if none is running.
-        var cancel: (@Sendable () -> Void)?
-        var above: [UInt8] = []
+        var cancelStatement: (@Sendable () -> Void)?
+        var queuedOutput: [UInt8] = []
         /// Synthetic keystrokes, which are delivered before real input.
-        var keys: [Int32] = []
+        var injectedKeys: [Int32] = []
     }
 
     private let state = Mutex(State())
-    private let wake: (reading: Int32, writing: Int32)
+    private let wakeUpPipe: (reading: Int32, writing: Int32)
 
     private init() {
         var ends: [Int32] = [-1, -1]
@@ -32,16 +32,16 @@ package final class PromptLine: Sendable {
             _ = fcntl(end, F_SETFD, FD_CLOEXEC)
             _ = fcntl(end, F_SETFL, O_NONBLOCK)
         }
-        wake = (ends[0], ends[1])
+        wakeUpPipe = (ends[0], ends[1])
     }
 
     // MARK: Any thread
 
     /// Queues lines for printing above the prompt. Returns false if no prompt is open or the queue is full.
-    package func writeAbove(_ lines: [UInt8]) -> Bool {
+    package func printAbovePrompt(_ lines: [UInt8]) -> Bool {
         let isTaken = state.withLock { state in
-            guard state.isOpen, state.above.count + lines.count <= Self.waitingBytesMax else { return false }
-            state.above += lines
+            guard state.isOpen, state.queuedOutput.count + lines.count <= Self.queuedOutputBytesMax else { return false }
+            state.queuedOutput += lines
             return true
         }
         if isTaken { wakeUp() }
@@ -49,9 +49,9 @@ package final class PromptLine: Sendable {
     }
 
     /// Handles Ctrl-C by cancelling the running statement or the typed input. Returns false if there is neither.
-    package func interrupt() -> Bool {
+    package func handleInterrupt() -> Bool {
         let isTaken = state.withLock { state in
-            if let cancel = state.cancel {
+            if let cancel = state.cancelStatement {
                 state.isInterrupted = true
                 cancel()
                 return true
@@ -65,14 +65,14 @@ package final class PromptLine: Sendable {
     }
 
     /// Closes the prompt, as Ctrl-D does.
-    func end() {
-        state.withLock { $0.keys.append(-1) }
+    func closePrompt() {
+        state.withLock { $0.injectedKeys.append(-1) }
         wakeUp()
     }
 
     private func wakeUp() {
         var byte: UInt8 = 0
-        _ = write(wake.writing, &byte, 1)
+        _ = write(wakeUpPipe.writing, &byte, 1)
     }
 
     // MARK: The console's thread
@@ -95,7 +95,7 @@ package final class PromptLine: Sendable {
         let line = readline(prompt)
         let (rest, isInterrupted) = state.withLock { state in
             defer { state = State() }
-            return (state.above, state.isInterrupted)
+            return (state.queuedOutput, state.isInterrupted)
         }
         if !rest.isEmpty { writeToTerminal(rest) }
         guard let line else { return .end }
@@ -104,8 +104,8 @@ package final class PromptLine: Sendable {
     }
 
     /// Runs `statement`, calling `cancel` if the user presses Ctrl-C. Returns true if the statement was cancelled.
-    func running(cancel: @escaping @Sendable () -> Void, _ statement: () -> Void) -> Bool {
-        state.withLock { $0.cancel = cancel }
+    func runCancellable(cancel: @escaping @Sendable () -> Void, _ statement: () -> Void) -> Bool {
+        state.withLock { $0.cancelStatement = cancel }
         statement()
         return state.withLock { state in
             defer { state = State() }
@@ -116,21 +116,21 @@ package final class PromptLine: Sendable {
     /// Returns the next key as a Unicode code point, or -1 at the end of input.
     private func nextKey() -> Int32 {
         while true {
-            if let key = state.withLock({ $0.keys.isEmpty ? nil : $0.keys.removeFirst() }) { return key }
-            var watched = [pollfd(fd: 0, events: Int16(POLLIN), revents: 0), pollfd(fd: wake.reading, events: Int16(POLLIN), revents: 0)]
+            if let key = state.withLock({ $0.injectedKeys.isEmpty ? nil : $0.injectedKeys.removeFirst() }) { return key }
+            var watched = [pollfd(fd: 0, events: Int16(POLLIN), revents: 0), pollfd(fd: wakeUpPipe.reading, events: Int16(POLLIN), revents: 0)]
             guard poll(&watched, 2, -1) >= 0 || errno == EINTR else { return -1 }
-            if watched[1].revents != 0 { handleWakeUp() } else if watched[0].revents != 0 { return typedKey() }
+            if watched[1].revents != 0 { handleWakeUp() } else if watched[0].revents != 0 { return readTypedKey() }
         }
     }
 
     private func handleWakeUp() {
         var bytes = [UInt8](repeating: 0, count: 256)
-        while Glibc.read(wake.reading, &bytes, bytes.count) > 0 {}
+        while Glibc.read(wakeUpPipe.reading, &bytes, bytes.count) > 0 {}
         let above = state.withLock { state in
-            defer { state.above = [] }
+            defer { state.queuedOutput = [] }
             // To cancel the typed line, inject Ctrl-U, which clears it regardless of the cursor position, and then Enter.
-            if state.isInterrupted { state.keys = [0x15, 0x0A] }
-            return state.above
+            if state.isInterrupted { state.injectedKeys = [0x15, 0x0A] }
+            return state.queuedOutput
         }
         guard !above.isEmpty else { return }
         writeToTerminal(Array("\r\u{1B}[K".utf8) + above)
@@ -143,18 +143,18 @@ package final class PromptLine: Sendable {
         output.flush()
     }
 
-    private func typedKey() -> Int32 {
-        guard let first = typedByte() else { return -1 }
+    private func readTypedKey() -> Int32 {
+        guard let first = readTypedByte() else { return -1 }
         // Take the character's length from its first byte. A streaming UTF-8 decoder would read ahead and block.
         var bytes = [first]
         let count = first < 0xC0 ? 1 : first < 0xE0 ? 2 : first < 0xF0 ? 3 : 4
-        while bytes.count < count, let next = typedByte() { bytes.append(next) }
+        while bytes.count < count, let next = readTypedByte() { bytes.append(next) }
         let scalar = String(decoding: bytes, as: UTF8.self).unicodeScalars.first ?? "\u{FFFD}"
         state.withLock { $0.hasText = $0.hasText || scalar.value >= 0x20 }
         return Int32(scalar.value)
     }
 
-    private func typedByte() -> UInt8? {
+    private func readTypedByte() -> UInt8? {
         var byte: UInt8 = 0
         while true {
             let count = Glibc.read(0, &byte, 1)

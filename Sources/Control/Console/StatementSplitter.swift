@@ -17,15 +17,15 @@ struct StatementSplitter {
     let statementBytesMax: Int
 
     private var statement: [UInt8] = []
-    private var scan = Scan.plain
+    private var scanState = ScanState.plain
     /// Whether the scan is inside an executable comment (`/*! … */`), where quotes and comments are recognized but delimiters are not.
-    private var isInExecutable = false
+    private var isInExecutableComment = false
     /// Whether the statement contains anything other than whitespace and comments.
     private var hasContent = false
     private var isTooLong = false
     private var delimiter: [UInt8] = Array(";".utf8)
 
-    private enum Scan: Equatable {
+    private enum ScanState: Equatable {
         case plain
         case quoted(by: UInt8)
         /// The scanner is inside quotes and has just read a backslash.
@@ -36,25 +36,25 @@ struct StatementSplitter {
     init(statementBytesMax: Int = 64 << 20) { self.statementBytesMax = statementBytesMax }
 
     /// Whether a statement has been started but not terminated.
-    var isInStatement: Bool { hasContent || scan != .plain }
+    var isInStatement: Bool { hasContent || scanState != .plain }
 
     /// Adds a line, without its line ending, and returns the pieces that it completes.
     mutating func add(_ line: some Sequence<UInt8>) -> [Piece] {
         let line = Array(line)
         if !isInStatement {
             // Discard blank lines and comments that precede a statement.
-            clear()
-            if let whole = wholeLine(line) { return whole }
+            resetStatement()
+            if let whole = parseLineCommand(line) { return whole }
         }
         var pieces: [Piece] = []
         var offset = 0
-        while offset < line.count { offset = step(line, offset, &pieces) }
-        if case .escaped(let quote) = scan { scan = .quoted(by: quote) }
-        accumulate([0x0A])
+        while offset < line.count { offset = scanToken(line, offset, &pieces) }
+        if case .escaped(let quote) = scanState { scanState = .quoted(by: quote) }
+        appendToStatement([0x0A])
         return pieces
     }
 
-    mutating func cancel() { clear() }
+    mutating func discardStatement() { resetStatement() }
 
     /// Returns the final statement, which may lack its delimiter. Call at the end of input.
     mutating func finish() -> Piece? {
@@ -62,14 +62,14 @@ struct StatementSplitter {
     }
 
     /// Parses a line that is a complete command by itself. Returns nil for any other line. Applies only between statements.
-    private mutating func wholeLine(_ line: [UInt8]) -> [Piece]? {
+    private mutating func parseLineCommand(_ line: [UInt8]) -> [Piece]? {
         let text = line.trimmed
         if text.first == 0x2E {
-            return text.lowercasedWord == ".quit" ? [.quit] : [.command(Array(text))]
+            return text.lowercasedFirstWord == ".quit" ? [.quit] : [.command(Array(text))]
         }
         let rest = text.drop { !$0.isBlank }.trimmed
         let argument = rest.suffix(delimiter.count).elementsEqual(delimiter) ? rest.dropLast(delimiter.count).trimmed : rest
-        switch text.lowercasedWord {
+        switch text.lowercasedFirstWord {
         // As in the mariadb client, these commands need no delimiter.
         case "help", "help;", "\\h", "?", "\\?": return argument.isEmpty ? [.command(Array(".help".utf8))] : nil
         case "status", "status;", "\\s": return argument.isEmpty ? [.command(Array(".status".utf8))] : nil
@@ -92,14 +92,14 @@ struct StatementSplitter {
 
     /// Returns how many bytes from `offset` can be copied without changing the scan state, including whole quoted strings. This speeds up dumps.
     private func inertByteCount(_ line: [UInt8], _ offset: Int) -> Int {
-        guard scan == .plain else { return 0 }
+        guard scanState == .plain else { return 0 }
         let mark = delimiter.first
         return line.withUnsafeBufferPointer { bytes in
             var end = offset
             while end < bytes.count, bytes[end] != mark {
                 switch bytes[end] {
                 case 0x27, 0x22, 0x60:
-                    guard let after = Self.end(ofQuoteAt: end, bytes) else { return end - offset }
+                    guard let after = Self.endOffset(ofQuoteAt: end, bytes) else { return end - offset }
                     end = after
                 // These bytes may start a backslash command, or start or end a comment.
                 case 0x5C, 0x23, 0x2D, 0x2F, 0x2A: return end - offset
@@ -111,7 +111,7 @@ struct StatementSplitter {
     }
 
     /// Returns the offset after the closing quote, or nil if the string continues on the next line.
-    private static func end(ofQuoteAt start: Int, _ bytes: UnsafeBufferPointer<UInt8>) -> Int? {
+    private static func endOffset(ofQuoteAt start: Int, _ bytes: UnsafeBufferPointer<UInt8>) -> Int? {
         let quote = bytes[start]
         var next = start + 1
         while next < bytes.count, bytes[next] != quote { next += bytes[next] == 0x5C && quote != 0x60 ? 2 : 1 }
@@ -119,54 +119,54 @@ struct StatementSplitter {
     }
 
     /// Scans one token at `offset` and returns the offset after it.
-    private mutating func step(_ line: [UInt8], _ offset: Int, _ pieces: inout [Piece]) -> Int {
+    private mutating func scanToken(_ line: [UInt8], _ offset: Int, _ pieces: inout [Piece]) -> Int {
         if case let count = inertByteCount(line, offset), count > 0 {
             let idle = line[offset..<offset + count]
             if !hasContent { hasContent = idle.contains { !$0.isBlank } }
-            accumulate(idle)
+            appendToStatement(idle)
             return offset + count
         }
         let byte = line[offset]
         let pair = line[offset...].prefix(2)
         var length = 1
-        switch scan {
-        case .plain: return stepPlain(line, offset, &pieces)
-        case .escaped(let quote): scan = .quoted(by: quote)
+        switch scanState {
+        case .plain: return scanUnquoted(line, offset, &pieces)
+        case .escaped(let quote): scanState = .quoted(by: quote)
         case .quoted(let quote):
-            if byte == quote { scan = .plain }
-            if byte == 0x5C, quote != 0x60 { scan = .escaped(by: quote) }
+            if byte == quote { scanState = .plain }
+            if byte == 0x5C, quote != 0x60 { scanState = .escaped(by: quote) }
         case .blockComment:
             if pair.elementsEqual("*/".utf8) {
-                scan = .plain
+                scanState = .plain
                 length = 2
             }
         }
-        accumulate(line[offset..<offset + length])
+        appendToStatement(line[offset..<offset + length])
         return offset + length
     }
 
-    private mutating func stepPlain(_ line: [UInt8], _ offset: Int, _ pieces: inout [Piece]) -> Int {
+    private mutating func scanUnquoted(_ line: [UInt8], _ offset: Int, _ pieces: inout [Piece]) -> Int {
         let rest = line[offset...]
-        if isInExecutable, rest.starts(with: "*/".utf8) {
-            isInExecutable = false
-            accumulate(rest.prefix(2))
+        if isInExecutableComment, rest.starts(with: "*/".utf8) {
+            isInExecutableComment = false
+            appendToStatement(rest.prefix(2))
             return offset + 2
         }
-        if !isInExecutable, let next = stepTerminator(rest, &pieces) { return next }
+        if !isInExecutableComment, let next = scanTerminator(rest, &pieces) { return next }
         if Self.beginsLineComment(rest) {
-            accumulate(rest)
+            appendToStatement(rest)
             return line.count
         }
-        if rest.starts(with: "/*".utf8) { return stepComment(rest) }
+        if rest.starts(with: "/*".utf8) { return scanCommentStart(rest) }
         let byte = line[offset]
-        if byte == 0x27 || byte == 0x22 || byte == 0x60 { scan = .quoted(by: byte) }
+        if byte == 0x27 || byte == 0x22 || byte == 0x60 { scanState = .quoted(by: byte) }
         if !byte.isBlank { hasContent = true }
-        accumulate([byte])
+        appendToStatement([byte])
         return offset + 1
     }
 
     /// Handles a delimiter or a backslash command and returns the offset after it. Returns nil if there is neither.
-    private mutating func stepTerminator(_ rest: ArraySlice<UInt8>, _ pieces: inout [Piece]) -> Int? {
+    private mutating func scanTerminator(_ rest: ArraySlice<UInt8>, _ pieces: inout [Piece]) -> Int? {
         if rest.starts(with: delimiter) {
             if let piece = completeStatement(vertical: false) { pieces.append(piece) }
             return rest.startIndex + delimiter.count
@@ -175,16 +175,16 @@ struct StatementSplitter {
         return end ? rest.endIndex : rest.startIndex + 2
     }
 
-    private mutating func stepComment(_ rest: ArraySlice<UInt8>) -> Int {
+    private mutating func scanCommentStart(_ rest: ArraySlice<UInt8>) -> Int {
         let isExecutable = rest.starts(with: "/*!".utf8) || rest.starts(with: "/*M!".utf8)
         // Dumps start with `/*M!999999\-`, which enables the mariadb client's sandbox mode. No server runs it, so treat it as a plain comment.
         if isExecutable, !rest.starts(with: "/*M!999999\\-".utf8) {
-            isInExecutable = true
+            isInExecutableComment = true
             hasContent = true
         } else {
-            scan = .blockComment
+            scanState = .blockComment
         }
-        accumulate(rest.prefix(2))
+        appendToStatement(rest.prefix(2))
         return rest.startIndex + 2
     }
 
@@ -195,10 +195,10 @@ struct StatementSplitter {
             if let piece = completeStatement(vertical: byte == 0x47) { pieces.append(piece) }
             return false
         case 0x63:
-            clear()
+            resetStatement()
             return false
         case 0x71:
-            clear()
+            resetStatement()
             pieces.append(.quit)
             return true
         default: return nil
@@ -210,21 +210,21 @@ struct StatementSplitter {
         rest.first == 0x23 || (rest.starts(with: "--".utf8) && (rest.dropFirst(2).first.map { $0 <= 0x20 } ?? true))
     }
 
-    private mutating func accumulate(_ bytes: some Collection<UInt8>) {
+    private mutating func appendToStatement(_ bytes: some Collection<UInt8>) {
         isTooLong = isTooLong || statement.count + bytes.count > statementBytesMax
         if isTooLong { statement = [] } else { statement.append(contentsOf: bytes) }
     }
 
     private mutating func completeStatement(vertical: Bool) -> Piece? {
-        defer { clear() }
-        guard hasContent || scan != .plain else { return nil }
+        defer { resetStatement() }
+        guard hasContent || scanState != .plain else { return nil }
         return isTooLong ? .tooLong : .statement(Array(statement.trimmed), vertical: vertical)
     }
 
-    private mutating func clear() {
+    private mutating func resetStatement() {
         statement = []
-        scan = .plain
-        isInExecutable = false
+        scanState = .plain
+        isInExecutableComment = false
         hasContent = false
         isTooLong = false
     }
@@ -242,5 +242,5 @@ extension BidirectionalCollection<UInt8> where SubSequence: BidirectionalCollect
     }
 
     /// The text up to the first whitespace, in lower case and limited to 16 bytes.
-    var lowercasedWord: String { String(decoding: prefix(16).prefix { !$0.isBlank }, as: UTF8.self).lowercased() }
+    var lowercasedFirstWord: String { String(decoding: prefix(16).prefix { !$0.isBlank }, as: UTF8.self).lowercased() }
 }

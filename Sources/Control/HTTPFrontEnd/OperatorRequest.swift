@@ -14,7 +14,7 @@ import Telemetry
 /// An HTTP request that needs an operator's privileges: an admin command, the history, or the dashboard's event stream.
 struct OperatorRequest {
     /// The privileges of an open dashboard are checked again at this interval.
-    private static let recheckMs = 30_000
+    private static let privilegeRecheckMs = 30_000
 
     let environment: SessionEnvironment
     let connection: HTTPConnection
@@ -23,15 +23,15 @@ struct OperatorRequest {
     func perform(_ route: AdminRoute) {
         logIn { client in
             let parsed: (command: AdminCommand, leader: NodeID?)
-            do throws(ReplyError) { parsed = try route.parse(body: request.body, query: request.query) } catch { return refuse(error) }
+            do throws(ReplyError) { parsed = try route.parse(body: request.body, query: request.query) } catch { return sendError(error) }
             if let leader = parsed.leader, leader != environment.node.id {
-                return refuse(.preconditionFailed, "this is node \(environment.node.id), not \(leader); ask the master, which /cluster names")
+                return sendError(.preconditionFailed, "this is node \(environment.node.id), not \(leader); ask the master, which /cluster names")
             }
-            environment.admin.perform(parsed.command, for: client, authorized: connection.liftDeadline) { result in
+            environment.admin.perform(parsed.command, for: client, authorized: connection.clearDeadline) { result in
                 guard client.isConnected else { return }
                 switch result {
-                case .success(let result): connection.answer(HTTPResponse(route == .restart ? .accepted : .ok, result.document))
-                case .failure(let error): refuse(error)
+                case .success(let result): connection.sendResponse(HTTPResponse(route == .restart ? .accepted : .ok, result.json))
+                case .failure(let error): sendError(error)
                 }
             }
         }
@@ -40,78 +40,78 @@ struct OperatorRequest {
     // MARK: Authentication
 
     func authorize(then body: @escaping (ClientIdentity) -> Void) {
-        logIn { client in Privilege.operateCluster.check(client) { if let error = $0 { refuse(error) } else { body(client) } } }
+        logIn { client in Privilege.operateCluster.check(client) { if let error = $0 { sendError(error) } else { body(client) } } }
     }
 
     private func logIn(then body: @escaping (ClientIdentity) -> Void) {
-        guard !request.isCrossOrigin else { return refuse(.forbidden, "cross-origin requests are not allowed") }
+        guard !request.isCrossOrigin else { return sendError(.forbidden, "cross-origin requests are not allowed") }
         let client = ClientIdentity(environment.authenticator, connection.channel)
-        connection.abandon = client.disconnected
-        if let name = connection.channel.transport?.commonName, environment.settings.tls.isOperator(name) {
-            client.method = .certificate(name)
+        connection.cancelCurrentRequest = client.disconnected
+        if let name = connection.channel.transport?.peerCommonName, environment.settings.tls.isOperator(name) {
+            client.authMethod = .certificate(name)
             return body(client)
         }
         guard environment.settings.authentication == .accounts else {
-            if client.remoteAddress == nil, request.hasAddressAsHost { return body(client) }
-            return refuse(
+            if client.remoteAddress == nil, request.isSafeFromDNSRebinding { return body(client) }
+            return sendError(
                 .forbidden, "this node has no accounts, so it is operated from its own machine, at 127.0.0.1, or by a certificate of tls.operators")
         }
         guard let (user, password) = request.credentials else {
-            return refuse(ReplyError(.authRequired, "log in with an account of the database: curl --user name"))
+            return sendError(ReplyError(.authRequired, "log in with an account of the database: curl --user name"))
         }
-        client.logIn(user: user, password: password) { if let error = $0 { refuse(error) } else { body(client) } }
+        client.logIn(user: user, password: password) { if let error = $0 { sendError(error) } else { body(client) } }
     }
 
-    private func refuse(_ status: HTTPStatus, _ message: String) { connection.answer(HTTPResponse(status, error: message)) }
+    private func sendError(_ status: HTTPStatus, _ message: String) { connection.sendResponse(HTTPResponse(status, error: message)) }
 
-    private func refuse(_ error: ReplyError) {
-        let response = HTTPResponse(error.status, error: error.explanation)
-        connection.answer(error.status == .unauthorized ? response.with("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response)
+    private func sendError(_ error: ReplyError) {
+        let response = HTTPResponse(error.httpStatus, error: error.codeAndMessage)
+        connection.sendResponse(error.httpStatus == .unauthorized ? response.addingHeader("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response)
     }
 
     // MARK: The dashboard's event stream
 
-    func stream(_ feed: LiveFeed, to client: ClientIdentity) {
+    func streamEvents(_ feed: LiveFeed, to client: ClientIdentity) {
         let (mailbox, loop) = (EventMailbox(), environment.loop)
         var timer: TimerID?
         func checkLater() {
-            timer = loop.after(milliseconds: Self.recheckMs) {
-                guard client.isAllowed, !environment.common.encryption.hasRevoked(connection.channel.transport) else {
+            timer = loop.after(milliseconds: Self.privilegeRecheckMs) {
+                guard client.maySendRequests, !environment.sharedState.encryption.isCertificateRevoked(connection.channel.transport) else {
                     return connection.channel.close()
                 }
                 Privilege.operateCluster.check(client) { error in
                     // The stream stays open while the database is down, because the dashboard is needed most then.
-                    if let error, error.status != .unavailable { connection.channel.close() } else { checkLater() }
+                    if let error, error.httpStatus != .unavailable { connection.channel.close() } else { checkLater() }
                 }
             }
         }
         checkLater()
-        connection.abandon = {
+        connection.cancelCurrentRequest = {
             loop.cancel(timer)
             mailbox.close()
             client.disconnected()
         }
-        let isAdded = loop.await { (isAdded: Bool) in
-            guard isAdded else { return refuse(.unavailable, "\(LiveFeed.watchersMax) dashboards are open on this node already; use another node's") }
-            connection.stream(HTTPResponse(.ok, type: "text/event-stream", body: nil).with("X-Accel-Buffering", "no"))
-            relay(mailbox)
+        let isAdded = loop.makePromise { (isAdded: Bool) in
+            guard isAdded else { return sendError(.unavailable, "\(LiveFeed.dashboardsMax) dashboards are open on this node already; use another node's") }
+            connection.beginStreaming(HTTPResponse(.ok, type: "text/event-stream", body: nil).addingHeader("X-Accel-Buffering", "no"))
+            relayEvents(mailbox)
         }
-        LoopActor.post { isAdded.give(feed.add(mailbox)) }
+        LoopActor.post { isAdded.fulfill(feed.subscribe(mailbox)) }
     }
 
-    private func relay(_ mailbox: EventMailbox) {
+    private func relayEvents(_ mailbox: EventMailbox) {
         let channel = connection.channel
-        guard mailbox.isOpen, channel.outboundBytes < EventMailbox.bytesMax else { return channel.close() }
-        mailbox.take(
-            environment.loop.await { (bytes: [UInt8]) in
+        guard mailbox.isOpen, channel.unsentBytes < EventMailbox.unreadBytesMax else { return channel.close() }
+        mailbox.readWhenAvailable(
+            environment.loop.makePromise { (bytes: [UInt8]) in
                 channel.write(bytes)
-                relay(mailbox)
+                relayEvents(mailbox)
             })
     }
 }
 
 extension ReplyError {
-    fileprivate var status: HTTPStatus {
+    fileprivate var httpStatus: HTTPStatus {
         let statuses: [(ProtocolErrorCode, HTTPStatus)] = [
             (.auth, .unauthorized), (.authRequired, .unauthorized), (.adminRefused, .forbidden), (.badRequest, .badRequest),
             (.notMaster, .preconditionFailed), (.unknownNode, .preconditionFailed),
@@ -122,14 +122,14 @@ extension ReplyError {
 
 extension AdminResult {
     /// The result as JSON: one object if it consists of fields, or a list of objects if it is a table.
-    fileprivate var document: JSONValueTree {
+    fileprivate var json: JSONValueTree {
         switch presentation {
         case .table(let table): .list(table.rows.map { .object(zip(table.columns, $0).map { ($0, .text($1)) }) })
         case .fields(let fields):
             .object(
                 fields.map { field in
                     switch field {
-                    case .word(let word): (word, .flag(true))
+                    case .bareKey(let word): (word, .boolean(true))
                     case .text(let name, let text): (name, .text(text))
                     case .number(let name, let number): (name, .number(Int(clamping: number)))
                     }

@@ -8,48 +8,48 @@ import Telemetry
 
 /// Runs `events.command` in the background for each incident, in order.
 @LoopActor final class EventCommand {
-    private static let waitingMax = 100
+    private static let queuedEventsMax = 100
 
     /// How long `health` reports a failed command. The example Prometheus alert uses the same duration.
-    private static let troubleMs = 300_000
+    private static let failureReportDurationMs = 300_000
 
     private let context: NodeContext
-    private var failedMs: Int?
+    private var lastFailureAtMs: Int?
     /// The incidents that wait for the command. The command is currently running for the first one.
-    private var incidents: [Incident] = []
+    private var queuedIncidents: [Incident] = []
 
     init(_ context: NodeContext) { self.context = context }
 
-    var trouble: String? {
-        guard let failedMs, EventLoop.nowMs() - failedMs < Self.troubleMs else { return nil }
+    var healthProblem: String? {
+        guard let lastFailureAtMs, EventLoop.nowMs() - lastFailureAtMs < Self.failureReportDurationMs else { return nil }
         return "events.command has failed, so an event was not passed on; see events.log in the data directory."
     }
 
-    func add(_ incident: Incident) {
-        guard incidents.count <= Self.waitingMax else { return failed(incident, "\(Self.waitingMax) events are already queued") }
-        incidents.append(incident)
-        if incidents.count == 1 { next() }
+    func enqueue(_ incident: Incident) {
+        guard queuedIncidents.count <= Self.queuedEventsMax else { return recordFailure(incident, "\(Self.queuedEventsMax) events are already queued") }
+        queuedIncidents.append(incident)
+        if queuedIncidents.count == 1 { runNextCommand() }
     }
 
-    private func next() {
+    private func runNextCommand() {
         let (settings, folder) = (context.settings.events, context.directory.path)
-        guard let incident = incidents.first, !settings.command.isEmpty else { return incidents = [] }
-        let variables = ["DDBNODE_EVENT=\(incident.what)", "DDBNODE_NODE=\(incident.node)", "DDBNODE_SUMMARY=\(incident.summary)"]
+        guard let incident = queuedIncidents.first, !settings.hookCommand.isEmpty else { return queuedIncidents = [] }
+        let variables = ["DDBNODE_EVENT=\(incident.eventName)", "DDBNODE_NODE=\(incident.node)", "DDBNODE_SUMMARY=\(incident.summary)"]
         BoundedCommand.run(
-            variables + settings.command, input: incident.document.bytes + [0x0a], in: folder, log: folder + "/events.log",
-            milliseconds: settings.timeoutMs
+            variables + settings.hookCommand, input: incident.json.encodedBytes + [0x0a], in: folder, log: folder + "/events.log",
+            milliseconds: settings.hookTimeoutMs
         ) { [self] problem in
             LoopActor.post { [self] in
-                if let problem { failed(incident, problem) }
-                incidents.removeFirst()
-                next()
+                if let problem { recordFailure(incident, problem) }
+                queuedIncidents.removeFirst()
+                runNextCommand()
             }
         }
     }
 
-    private func failed(_ incident: Incident, _ why: String) {
-        context.measures.commandsFailed += 1
-        failedMs = EventLoop.nowMs()
-        context.log.warning("events.command failed; what it printed is in events.log in the data directory", ["event": incident.what, "why": why])
+    private func recordFailure(_ incident: Incident, _ why: String) {
+        context.counters.eventCommandFailures += 1
+        lastFailureAtMs = EventLoop.nowMs()
+        context.log.warning("events.command failed; what it printed is in events.log in the data directory", ["event": incident.eventName, "why": why])
     }
 }

@@ -2,14 +2,14 @@ import Synchronization
 
 /// A response body that several requests share. It is encoded once, on the thread that first needs it.
 package final class LazyResponseBody: Sendable {
-    private let write: @Sendable () -> [UInt8]
-    private let written = Mutex<[UInt8]?>(nil)
+    private let encode: @Sendable () -> [UInt8]
+    private let cachedBytes = Mutex<[UInt8]?>(nil)
 
-    init(_ write: @escaping @Sendable () -> [UInt8]) { self.write = write }
+    init(_ write: @escaping @Sendable () -> [UInt8]) { self.encode = write }
 
     package var bytes: [UInt8] {
-        written.withLock { written in
-            let bytes = written ?? write()
+        cachedBytes.withLock { written in
+            let bytes = written ?? encode()
             written = bytes
             return bytes
         }

@@ -10,123 +10,123 @@ import Telemetry
 
 /// Streams server-sent events to dashboards. While any dashboard is open, every node is polled twice a second.
 @LoopActor package final class LiveFeed {
-    package nonisolated static let watchersMax = 32
-    private static let tickMs = 500
+    package nonisolated static let dashboardsMax = 32
+    private static let pollIntervalMs = 500
     /// The timeout for a node that answered the last poll. Timeout plus poll interval must stay below 2 s, the deadline for showing a fault.
-    private static let answerMs = 700
+    private static let pollTimeoutMs = 700
     /// Timeline samples and statement digests are fetched once per this many polls.
-    private static let tablesTicks = 4
+    private static let ticksPerStatisticsFetch = 4
     private static let digestsMax = 10
 
     /// The polling state of one node.
-    @LoopActor private final class Source {
+    @LoopActor private final class PolledNode {
         /// The connection to the node. Nil for the local node, or if not connected.
-        var line: PeerClient?
-        var isAsked = false
-        var wasAsked = false
+        var peerClient: PeerClient?
+        var isPollInFlight = false
+        var hasBeenPolled = false
         var report: NodeReport?
-        var events: [[String?]]?
-        var lastEvent: String?
+        var eventRows: [[String?]]?
+        var lastEventID: String?
         var lastSampleMs = 0
-        var wantsTables = true
+        var needsStatistics = true
     }
 
-    private let observer: Monitor
-    private var context: NodeContext { observer.context }
-    private var watchers: [EventMailbox] = []
-    private var sources: [NodeID: Source] = [:]
+    private let monitor: Monitor
+    private var context: NodeContext { monitor.context }
+    private var dashboardMailboxes: [EventMailbox] = []
+    private var polledNodes: [NodeID: PolledNode] = [:]
     /// Counts polls, modulo `ticksPerStatisticsFetch`. Nil while no dashboard is open.
-    private var ticks: Int?
-    private var told: [String?] = []
+    private var tickCount: Int?
+    private var lastSentHealth: [String?] = []
 
-    package init(_ observer: Monitor) { self.observer = observer }
+    package init(_ observer: Monitor) { self.monitor = observer }
 
     /// Sends events to `watcher` until it is closed. Returns false if too many dashboards are open.
-    package func add(_ watcher: EventMailbox) -> Bool {
-        watchers.removeAll { !$0.isOpen }
-        guard watchers.count < Self.watchersMax else { return false }
-        watchers.append(watcher)
+    package func subscribe(_ watcher: EventMailbox) -> Bool {
+        dashboardMailboxes.removeAll { !$0.isOpen }
+        guard dashboardMailboxes.count < Self.dashboardsMax else { return false }
+        dashboardMailboxes.append(watcher)
         // Resend all data for the new dashboard. Dashboards that are already open ignore the duplicates.
-        for source in sources.values { (source.lastEvent, source.lastSampleMs, source.wantsTables) = (nil, 0, true) }
-        if ticks == nil { tick() }
+        for source in polledNodes.values { (source.lastEventID, source.lastSampleMs, source.needsStatistics) = (nil, 0, true) }
+        if tickCount == nil { pollAllNodes() }
         return true
     }
 
-    private func tick() {
-        watchers.removeAll { !$0.isOpen }
-        let ids = watchers.isEmpty ? [] : observer.others.map(\.id) + [context.id]
-        for id in sources.keys where !ids.contains(id) { sources.removeValue(forKey: id)?.line?.close() }
-        guard !watchers.isEmpty else { return (ticks, told) = (nil, []) }
-        ticks = ((ticks ?? 0) + 1) % Self.tablesTicks
-        for id in ids where sources[id] == nil { sources[id] = Source() }
-        for (id, source) in sources {
-            if ticks == 0 { source.wantsTables = true }
-            if !source.isAsked { poll(id, source) }
+    private func pollAllNodes() {
+        dashboardMailboxes.removeAll { !$0.isOpen }
+        let ids = dashboardMailboxes.isEmpty ? [] : monitor.otherMembers.map(\.id) + [context.id]
+        for id in polledNodes.keys where !ids.contains(id) { polledNodes.removeValue(forKey: id)?.peerClient?.close() }
+        guard !dashboardMailboxes.isEmpty else { return (tickCount, lastSentHealth) = (nil, []) }
+        tickCount = ((tickCount ?? 0) + 1) % Self.ticksPerStatisticsFetch
+        for id in ids where polledNodes[id] == nil { polledNodes[id] = PolledNode() }
+        for (id, source) in polledNodes {
+            if tickCount == 0 { source.needsStatistics = true }
+            if !source.isPollInFlight { poll(id, source) }
         }
-        sendCluster(onlyNews: false)
-        context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+        sendClusterSummary(onlyNews: false)
+        context.loop.after(milliseconds: Self.pollIntervalMs) { [self] in pollAllNodes() }
     }
 
-    private func ask(
-        _ id: NodeID, _ source: Source, _ inquiry: MonitoringRequest, milliseconds: Int = Monitor.reportMs,
+    private func sendRequest(
+        _ id: NodeID, _ source: PolledNode, _ inquiry: MonitoringRequest, milliseconds: Int = Monitor.reportTimeoutMs,
         done: @escaping @LoopActor @Sendable ([[String?]]?) -> Void
     ) {
-        guard id != context.id else { return observer.answer(inquiry, of: "\(id)", done: done) }
-        if source.line == nil { source.line = observer.others.first { $0.id == id }.map(observer.line) }
-        guard let line = source.line else { return done(nil) }
-        line.ask(.monitoring(inquiry), milliseconds: milliseconds, done: done)
+        guard id != context.id else { return monitor.handleRequest(inquiry, of: "\(id)", done: done) }
+        if source.peerClient == nil { source.peerClient = monitor.otherMembers.first { $0.id == id }.map(monitor.makePeerClient) }
+        guard let line = source.peerClient else { return done(nil) }
+        line.sendRequest(.monitoring(inquiry), milliseconds: milliseconds, done: done)
     }
 
-    private func poll(_ id: NodeID, _ source: Source) {
-        source.isAsked = true
-        ask(id, source, .report, milliseconds: source.report == nil ? Monitor.reportMs : Self.answerMs) { [self] rows in
-            (source.isAsked, source.wasAsked, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
-            if id != context.id { sendCluster(onlyNews: true) }
+    private func poll(_ id: NodeID, _ source: PolledNode) {
+        source.isPollInFlight = true
+        sendRequest(id, source, .report, milliseconds: source.report == nil ? Monitor.reportTimeoutMs : Self.pollTimeoutMs) { [self] rows in
+            (source.isPollInFlight, source.hasBeenPolled, source.report) = (false, true, rows.flatMap { NodeReport(rows: $0) })
+            if id != context.id { sendClusterSummary(onlyNews: true) }
             // If the poll failed, close the connection. The next poll reconnects, to the node's new address if it has changed.
-            guard let report = source.report else { return source.line.take()?.close() ?? () }
-            if report.lastEvent != source.lastEvent { fetchEvents(id, source, upTo: report.lastEvent) }
-            if source.wantsTables { fetchTables(id, source) }
+            guard let report = source.report else { return source.peerClient.take()?.close() ?? () }
+            if report.lastEventID != source.lastEventID { fetchEvents(id, source, upTo: report.lastEventID) }
+            if source.needsStatistics { fetchStatistics(id, source) }
         }
     }
 
-    private func fetchEvents(_ id: NodeID, _ source: Source, upTo last: String) {
-        ask(id, source, .events) { [self] rows in
+    private func fetchEvents(_ id: NodeID, _ source: PolledNode, upTo last: String) {
+        sendRequest(id, source, .events) { [self] rows in
             guard let rows else { return }
-            (source.events, source.lastEvent) = (rows, last)
-            let all: Monitor.Answers = sources.map { ($0, $1.events) }
-            send("history") { Monitor.history(all) }
+            (source.eventRows, source.lastEventID) = (rows, last)
+            let all: Monitor.RowsByNode = polledNodes.map { ($0, $1.eventRows) }
+            broadcastEvent("history") { Monitor.historyJSON(all) }
         }
     }
 
-    private func fetchTables(_ id: NodeID, _ source: Source) {
-        source.wantsTables = false
+    private func fetchStatistics(_ id: NodeID, _ source: PolledNode) {
+        source.needsStatistics = false
         let afterMs = source.lastSampleMs
-        ask(id, source, .samples(afterMs: afterMs)) { [self] rows in
+        sendRequest(id, source, .samples(afterMs: afterMs)) { [self] rows in
             guard let rows, let last = rows.last?.first?.flatMap({ Int($0) }) else { return }
             if source.lastSampleMs == afterMs { source.lastSampleMs = last }
-            send("samples", of: id, rows)
+            broadcastEvent("samples", of: id, rows)
         }
-        ask(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0 { send("digests", of: id, rows) } }
+        sendRequest(id, source, .digests(most: Self.digestsMax)) { [self] in if let rows = $0 { broadcastEvent("digests", of: id, rows) } }
     }
 
-    private func sendCluster(onlyNews: Bool) {
-        guard sources.values.allSatisfy(\.wasAsked) else { return send("waiting") { .flag(true) } }
-        let picture = observer.picture(sources.filter { $0.key != context.id }.compactMap(\.value.report))
-        let news = [picture.verdict.explanation] + sources.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
-        guard !onlyNews || news != told else { return }
-        told = news
-        send("cluster") { picture.document(isForOperator: true) }
+    private func sendClusterSummary(onlyNews: Bool) {
+        guard polledNodes.values.allSatisfy(\.hasBeenPolled) else { return broadcastEvent("waiting") { .boolean(true) } }
+        let picture = monitor.makeClusterSummary(polledNodes.filter { $0.key != context.id }.compactMap(\.value.report))
+        let news = [picture.healthVerdict.explanation] + polledNodes.keys.sorted().map { picture.problem(of: Int($0.rawValue)) }
+        guard !onlyNews || news != lastSentHealth else { return }
+        lastSentHealth = news
+        broadcastEvent("cluster") { picture.json(isForOperator: true) }
     }
 
-    private func send(_ name: String, of id: NodeID, _ rows: [[String?]]) {
-        send(name) { .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))]) }
+    private func broadcastEvent(_ name: String, of id: NodeID, _ rows: [[String?]]) {
+        broadcastEvent(name) { .object([("node", .text("\(id)")), ("rows", .list(rows.map { .list($0.map { .text($0) }) }))]) }
     }
 
     /// Encodes an event once, on the HTTP loop, and sends it to every dashboard. Source: html.spec.whatwg.org/multipage/server-sent-events.html.
-    private func send(_ name: String, _ document: @escaping @Sendable () -> JSONValueTree) {
-        observer.host.clients.serveHTTP { [watchers] _ in
-            let bytes = Array("event: \(name)\ndata: ".utf8) + document().bytes + [0x0a, 0x0a]
-            for watcher in watchers { watcher.add(bytes) }
+    private func broadcastEvent(_ name: String, _ document: @escaping @Sendable () -> JSONValueTree) {
+        monitor.monitoredNode.clients.postToHTTPLoop { [dashboardMailboxes] _ in
+            let bytes = Array("event: \(name)\ndata: ".utf8) + document().encodedBytes + [0x0a, 0x0a]
+            for watcher in dashboardMailboxes { watcher.add(bytes) }
         }
     }
 }

@@ -10,67 +10,67 @@ package import Telemetry
 
 /// Records cluster events in the audit log, and passes them on to `events.command` and the other nodes.
 extension Monitor {
-    private static let membersMs = 500
+    private static let memberCheckIntervalMs = 500
 
     /// The recent audit events, except those that unprivileged clients can cause. Entries written before this process started lack
     /// the `isUnprivileged` flag, so failed logins are also excluded by name.
-    var incidents: [AuditLog.Event] { AuditLog.node.last.filter { !$0.isUnprivileged && $0.what != AuditLog.failedLogin } }
+    var recentIncidents: [AuditLog.Event] { AuditLog.shared.recentEvents.filter { !$0.isUnprivileged && $0.name != AuditLog.failedLoginEvent } }
 
     /// Records that this node has begun to serve as master.
-    package func record(_ change: FailoverTimer.Change, in epoch: Epoch) {
-        let (what, ms) = (change.isPlanned ? Incident.switchover : Incident.failover, change.withoutWritesMs)
-        context.measures[keyPath: change.isPlanned ? \NodeCounters.switchovers : \.failovers].add(microseconds: ms * 1000)
-        if !change.isPlanned { context.measures.lastFailoverMs = Int(WallClock.milliseconds()) }
-        if !change.isPlanned { absent[change.former] = EventLoop.nowMs() - ms }
-        context.log.record(
+    package func recordMasterChange(_ change: FailoverTimer.MasterChange, in epoch: Epoch) {
+        let (what, ms) = (change.isPlanned ? Incident.switchoverEvent : Incident.failoverEvent, change.writeOutageMs)
+        context.counters[keyPath: change.isPlanned ? \NodeCounters.switchoverOutages : \.failoverOutages].add(microseconds: ms * 1000)
+        if !change.isPlanned { context.counters.lastFailoverUnixMs = Int(WallClock.unixTimeMs()) }
+        if !change.isPlanned { unreachableSinceMs[change.formerMaster] = EventLoop.nowMs() - ms }
+        context.log.logAndAudit(
             what,
             [
-                "from": "\(change.former)", "to": "\(context.id)", "epoch": "\(epoch)", "without_writes_ms": "\(ms)", "why": change.cause,
-                "summary": "\(what): \(ms.inThousands) s without writes; node \(context.id) is master, since \(change.cause)",
+                "from": "\(change.formerMaster)", "to": "\(context.id)", "epoch": "\(epoch)", "without_writes_ms": "\(ms)", "why": change.cause,
+                "summary": "\(what): \(ms.dividedBy1000Text) s without writes; node \(context.id) is master, since \(change.cause)",
             ])
     }
 
-    func recorded(_ event: AuditLog.Event) {
-        guard let details = FlatJSON.members(of: Array(event.details.utf8)), details[Incident.origin] == nil else { return }
-        command.add(Incident(time: event.time, node: "\(context.id)", what: event.what, details: details))
-        guard Incident.shared.contains(event.what) else { return }
-        let copy = MonitoringRequest.incident(time: event.time, what: event.what, details: event.details)
-        for other in others { line(to: other).askOnce(.monitoring(copy), milliseconds: Self.tableMs) { _ in } }
+    func publishAuditEvent(_ event: AuditLog.Event) {
+        guard let details = FlatJSON.members(of: Array(event.detailsJSON.utf8)), details[Incident.originNodeKey] == nil else { return }
+        eventCommand.enqueue(Incident(time: event.time, node: "\(context.id)", what: event.name, details: details))
+        guard Incident.broadcastEvents.contains(event.name) else { return }
+        let copy = MonitoringRequest.incident(time: event.time, what: event.name, details: event.detailsJSON)
+        for other in otherMembers { makePeerClient(to: other).sendRequestAndClose(.monitoring(copy), milliseconds: Self.tableTimeoutMs) { _ in } }
     }
 
     /// On a master, periodically records which members become unreachable or return.
-    func watchMembers() {
-        let dueMs = EventLoop.nowMs() + Self.membersMs
-        context.loop.after(milliseconds: Self.membersMs) { [self] in
+    func scheduleMemberCheck() {
+        let dueMs = EventLoop.nowMs() + Self.memberCheckIntervalMs
+        context.loop.after(milliseconds: Self.memberCheckIntervalMs) { [self] in
             // A late timer means that this node stalled. Skip the check, because members whose heartbeats are still unread would seem unreachable.
-            if EventLoop.nowMs() - dueMs <= Self.membersMs / 2 { noteMembers() }
-            watchMembers()
+            if EventLoop.nowMs() - dueMs <= Self.memberCheckIntervalMs / 2 { recordReachabilityChanges() }
+            scheduleMemberCheck()
         }
     }
 
-    private func noteMembers() {
-        guard !context.isStopping, let present = host.redundancy?.present.map(\.id) else { return (absent, met) = ([:], []) }
-        for id in others.map(\.id) {
+    private func recordReachabilityChanges() {
+        guard !context.isStopping, let present = monitoredNode.redundancy?.reachableNodes.map(\.id) else { return (unreachableSinceMs, reachableMembers) = ([:], []) }
+        for id in otherMembers.map(\.id) {
             if present.contains(id) {
-                if met.insert(id).inserted { sendPause(to: id) }
-                guard let awayMs = absent.removeValue(forKey: id).map({ EventLoop.nowMs() - $0 }) else { continue }
-                context.log.record(
-                    "a member is back", ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.inThousands) s"])
-            } else if met.remove(id) != nil {
-                absent[id] = EventLoop.nowMs()
-                context.log.record("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"])
+                if reachableMembers.insert(id).inserted { sendFailoverPause(to: id) }
+                guard let awayMs = unreachableSinceMs.removeValue(forKey: id).map({ EventLoop.nowMs() - $0 }) else { continue }
+                context.log.logAndAudit(
+                    "a member is back", ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.dividedBy1000Text) s"])
+            } else if reachableMembers.remove(id) != nil {
+                unreachableSinceMs[id] = EventLoop.nowMs()
+                context.log.logAndAudit("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"])
             }
         }
     }
 
     /// Merges the nodes' responses to `MonitoringRequest.events` into one history. Safe to call on any thread.
-    package nonisolated static func history(_ answers: Answers) -> JSONValueTree {
+    package nonisolated static func historyJSON(_ answers: RowsByNode) -> JSONValueTree {
         let incidents = answers.flatMap { node, rows in
             (rows ?? []).compactMap { row -> Incident? in
                 guard row.count >= 3, let time = row[0], let what = row[1], let details = row[2] else { return nil }
                 return Incident(time: time, node: "\(node)", what: what, details: FlatJSON.members(of: Array(details.utf8)) ?? [:])
             }
         }
-        return Incident.history(incidents)
+        return Incident.historyJSON(incidents)
     }
 }

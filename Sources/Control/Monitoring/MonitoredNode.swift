@@ -13,9 +13,9 @@ package import Telemetry
     /// The index of the journal, which stores received transactions. Nil unless the node is a slave.
     var journal: JournalIndex? { get }
     /// Whether `.verify` found nodes whose data differs.
-    var differs: Bool { get }
+    var hasDataDifferences: Bool { get }
     var clients: ClientLoops { get }
     var elections: ElectionDriver { get }
     /// Stores whether automatic failover is paused (see `MonitoringRequest.pause`). Returns false if storing fails.
-    func keep(pausedFor master: NodeID?) -> Bool
+    func storePauseState(pausedFor master: NodeID?) -> Bool
 }

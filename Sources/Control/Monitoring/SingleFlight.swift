@@ -5,37 +5,37 @@ package import EventLoop
     package typealias Done = @LoopActor @Sendable (Value) -> Void
 
     private let loop: EventLoop
-    private let restMs: Int
-    private let find: @LoopActor (@escaping Done) -> Void
-    private var waiting: [Done] = []
+    private let cooldownMs: Int
+    private let computeValue: @LoopActor (@escaping Done) -> Void
+    private var waitingCallbacks: [Done] = []
     private var isBusy = false
-    private var nextMs = 0
+    private var earliestStartMs = 0
 
     /// - Parameter restMs: the minimum time between the end of one computation and the start of the next.
     init(_ loop: EventLoop, restMs: Int, _ find: @escaping @LoopActor (@escaping Done) -> Void) {
-        (self.loop, self.restMs) = (loop, restMs)
-        self.find = find
+        (self.loop, self.cooldownMs) = (loop, restMs)
+        self.computeValue = find
     }
 
     package func get(_ done: @escaping Done) {
-        waiting.append(done)
-        next()
+        waitingCallbacks.append(done)
+        scheduleComputation()
     }
 
-    private func next() {
-        guard !isBusy, !waiting.isEmpty else { return }
+    private func scheduleComputation() {
+        guard !isBusy, !waitingCallbacks.isEmpty else { return }
         isBusy = true
-        let rest = nextMs - EventLoop.nowMs()
-        if rest > 0 { loop.after(milliseconds: rest) { [self] in run() } } else { run() }
+        let rest = earliestStartMs - EventLoop.nowMs()
+        if rest > 0 { loop.after(milliseconds: rest) { [self] in startComputation() } } else { startComputation() }
     }
 
-    private func run() {
-        let askers = waiting
-        waiting = []
-        find { [self] value in
-            (isBusy, nextMs) = (false, EventLoop.nowMs() + restMs)
+    private func startComputation() {
+        let askers = waitingCallbacks
+        waitingCallbacks = []
+        computeValue { [self] value in
+            (isBusy, earliestStartMs) = (false, EventLoop.nowMs() + cooldownMs)
             for done in askers { done(value) }
-            next()
+            scheduleComputation()
         }
     }
 }

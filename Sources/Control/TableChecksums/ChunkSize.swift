@@ -2,16 +2,16 @@
 package struct ChunkSize: Equatable, Sendable {
     package static let rowsMin = 100
     package static let rowsMax = 200_000
-    private static let quickMs = 100
-    private static let slowMs = 400
+    private static let growBelowMs = 100
+    private static let shrinkAboveMs = 400
 
     package private(set) var rows = 1000
 
     package init() {}
 
     /// Adjusts the size to the time that the last chunk took on the slowest node.
-    package mutating func took(milliseconds: Int) {
-        if milliseconds < Self.quickMs { rows = min(rows * 2, Self.rowsMax) }
-        if milliseconds > Self.slowMs { rows = max(rows / 2, Self.rowsMin) }
+    package mutating func adaptToDuration(milliseconds: Int) {
+        if milliseconds < Self.growBelowMs { rows = min(rows * 2, Self.rowsMax) }
+        if milliseconds > Self.shrinkAboveMs { rows = max(rows / 2, Self.rowsMin) }
     }
 }

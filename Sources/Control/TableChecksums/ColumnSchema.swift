@@ -17,76 +17,76 @@ package struct ColumnSchema: Hashable, Sendable {
     }
 
     /// How a value is converted to text for the checksum, so that different values never yield the same text.
-    private enum Form {
-        case plain
+    private enum ValueEncoding {
+        case temporalOrAddress
         case number
         /// A `FLOAT` prints only six digits. Converted to DOUBLE, it prints enough to distinguish it from any other value.
-        case floating
+        case floatingPoint
         /// Converted to a number, because an invalid ENUM value and an empty one have the same text.
-        case member
+        case enumSetOrBit
         case text
         case binary
         /// A value of unbounded length, represented by its digest.
-        case large
+        case blobOrLongText
         case other
     }
 
-    private var form: Form {
+    private var valueEncoding: ValueEncoding {
         switch type {
         case "tinyint", "smallint", "mediumint", "int", "bigint", "decimal", "year": .number
         case "date", "time", "datetime", "timestamp", "uuid", "inet6",
             "inet4":
-            .plain
-        case "float", "double": .floating
-        case "enum", "set", "bit": .member
+            .temporalOrAddress
+        case "float", "double": .floatingPoint
+        case "enum", "set", "bit": .enumSetOrBit
         case "char", "varchar": .text
         case "binary", "varbinary": .binary
-        case "tinytext", "text", "mediumtext", "longtext", "tinyblob", "blob", "mediumblob", "longblob", "json": .large
+        case "tinytext", "text", "mediumtext", "longtext", "tinyblob", "blob", "mediumblob", "longblob", "json": .blobOrLongText
         default: .other
         }
     }
 
     /// The SQL expression for the value, with a length prefix so that different rows never render identically. NULL renders as `N`.
-    var checksumPart: String {
-        let name = Quoting.name(name)
+    var checksumExpression: String {
+        let name = Quoting.identifier(name)
         let value =
-            switch form {
-            case .plain, .number: name
-            case .floating: "\(name)+0e0"
-            case .member: "\(name)+0"
+            switch valueEncoding {
+            case .temporalOrAddress, .number: name
+            case .floatingPoint: "\(name)+0e0"
+            case .enumSetOrBit: "\(name)+0"
             case .text, .binary: "CAST(\(name) AS BINARY)"
-            case .large: "MD5(\(name))"
+            case .blobOrLongText: "MD5(\(name))"
             case .other: "HEX(\(name))"
             }
         return "COALESCE(CONCAT(LENGTH(\(value)),':',\(value)),'N')"
     }
 
     /// Whether a table can be split into chunks by this column. Its values must have SQL literals that sort exactly like the stored values.
-    package var orders: Bool {
-        switch form {
-        case .plain, .number, .binary: true
+    package var isUsableAsChunkKey: Bool {
+        switch valueEncoding {
+        case .temporalOrAddress, .number, .binary: true
         case .text: characterSet != nil && collation != nil
-        case .floating, .member, .large, .other: false
+        case .floatingPoint, .enumSetOrBit, .blobOrLongText, .other: false
         }
     }
 
     /// The SQL expression that selects the value as a part of a `Key`.
     var keyExpression: String {
-        let name = Quoting.name(name)
-        return form == .text || form == .binary ? "HEX(\(name))" : name
+        let name = Quoting.identifier(name)
+        return valueEncoding == .text || valueEncoding == .binary ? "HEX(\(name))" : name
     }
 
     /// Returns one value of a `Key` as an SQL literal, or nil if it is malformed. The value comes from another node and could inject SQL.
-    func literal(_ part: String) -> String? {
-        switch form {
+    func sqlLiteral(_ part: String) -> String? {
+        switch valueEncoding {
         case .text:
             guard let characterSet, let collation, part.isHexadecimal, part.utf8.count % 2 == 0 else { return nil }
             return "_\(characterSet) X'\(part)' COLLATE \(collation)"
         case .binary: return part.isHexadecimal && part.utf8.count % 2 == 0 ? "X'\(part)'" : nil
         // Numbers stay unquoted, because MariaDB would compare a quoted one as a floating-point number.
         case .number: return !part.isEmpty && part.utf8.allSatisfy(Self.isNumericByte) ? part : nil
-        case .plain: return !part.isEmpty && part.utf8.allSatisfy(Self.isPlain) ? "'\(part)'" : nil
-        case .floating, .member, .large, .other: return nil
+        case .temporalOrAddress: return !part.isEmpty && part.utf8.allSatisfy(Self.isSafeLiteralByte) ? "'\(part)'" : nil
+        case .floatingPoint, .enumSetOrBit, .blobOrLongText, .other: return nil
         }
     }
 
@@ -95,7 +95,7 @@ package struct ColumnSchema: Hashable, Sendable {
     }
 
     /// Whether the byte is a hexadecimal digit or a separator used in numbers, times, UUIDs and addresses.
-    private static func isPlain(_ byte: UInt8) -> Bool {
+    private static func isSafeLiteralByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"), UInt8(ascii: "a")...UInt8(ascii: "f"), UInt8(ascii: "A")...UInt8(ascii: "F"): true
         case UInt8(ascii: "-"), UInt8(ascii: "."), UInt8(ascii: ":"), UInt8(ascii: " "): true
@@ -104,10 +104,10 @@ package struct ColumnSchema: Hashable, Sendable {
     }
 
     /// Formats one value of a `Key` for display.
-    func shown(_ part: String) -> String {
-        guard form == .text || form == .binary else { return part }
+    func displayText(_ part: String) -> String {
+        guard valueEncoding == .text || valueEncoding == .binary else { return part }
         let bytes = part.hexadecimalBytes
-        guard form == .text, let text = String(validating: bytes, as: UTF8.self),
+        guard valueEncoding == .text, let text = String(validating: bytes, as: UTF8.self),
             text.unicodeScalars.allSatisfy({ $0.value >= 0x20 && $0.value != 0x7F })
         else { return "0x\(part)" }
         return "'\(text)'"
@@ -115,9 +115,9 @@ package struct ColumnSchema: Hashable, Sendable {
 }
 
 extension String {
-    fileprivate var isHexadecimal: Bool { utf8.allSatisfy { Self.digit($0) != nil } }
+    fileprivate var isHexadecimal: Bool { utf8.allSatisfy { Self.hexDigitValue($0) != nil } }
 
-    private static func digit(_ byte: UInt8) -> UInt8? {
+    private static func hexDigitValue(_ byte: UInt8) -> UInt8? {
         switch byte {
         case UInt8(ascii: "0")...UInt8(ascii: "9"): byte - UInt8(ascii: "0")
         case UInt8(ascii: "a")...UInt8(ascii: "f"): byte - UInt8(ascii: "a") + 10
@@ -127,7 +127,7 @@ extension String {
     }
 
     fileprivate var hexadecimalBytes: [UInt8] {
-        let digits = utf8.compactMap(Self.digit)
+        let digits = utf8.compactMap(Self.hexDigitValue)
         return stride(from: 0, to: digits.count - 1, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
     }
 }

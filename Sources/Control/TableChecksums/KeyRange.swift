@@ -1,17 +1,17 @@
 /// The key of a row, as one string per column. Text and binary values are hex-encoded.
 package struct Key: Hashable, Sendable {
-    package let parts: [String]
-    package init(_ parts: [String]) { self.parts = parts }
+    package let columnValues: [String]
+    package init(_ parts: [String]) { self.columnValues = parts }
 }
 
 /// A range of row keys. A nil bound means that the range is open at that end.
 package struct KeyRange: Hashable, Sendable {
-    package var after: Key?
-    package var through: Key?
+    package var exclusiveStart: Key?
+    package var inclusiveEnd: Key?
 
     package init(after: Key? = nil, through: Key? = nil) {
-        self.after = after
-        self.through = through
+        self.exclusiveStart = after
+        self.inclusiveEnd = through
     }
 
     package static let all = KeyRange()
@@ -19,12 +19,12 @@ package struct KeyRange: Hashable, Sendable {
 
 /// The row count and checksum of a range on one node.
 package struct RangeChecksum: Hashable, Sendable {
-    package let rows: Int
+    package let rowCount: Int
     /// The sum of the first 64 bits of each row's MD5, in decimal. Row order does not affect it, but duplicate rows do.
     package let sum: String
 
     package init(rows: Int, sum: String) {
-        self.rows = rows
+        self.rowCount = rows
         self.sum = sum
     }
 }

@@ -12,25 +12,25 @@ package struct KnownDifferences: Hashable, Sendable {
     }
 
     /// The maximum number of differences stored. More would tell an operator nothing new.
-    private static let countMax = 1000
-    private static let namedMax = 3
+    private static let entriesMax = 1000
+    private static let tablesPerMessageMax = 3
 
-    private var all: Set<Difference>
+    private var entries: Set<Difference>
 
-    package init(_ all: Set<Difference> = []) { self.all = all }
+    package init(_ all: Set<Difference> = []) { self.entries = all }
 
     /// Records a finished verification: replaces the entries that it `covered` with the differences that it `found`.
-    package mutating func verified(_ covered: (Difference) -> Bool, found: Set<Difference>) {
-        all = Set((all.filter { !covered($0) }.union(found)).sorted().prefix(Self.countMax))
+    package mutating func replaceEntries(_ covered: (Difference) -> Bool, found: Set<Difference>) {
+        entries = Set((entries.filter { !covered($0) }.union(found)).sorted().prefix(Self.entriesMax))
     }
 
     /// Returns a message for the operator, or nil if none of these nodes is known to differ.
-    package func explanation(of members: Set<NodeID>) -> String? {
-        let byNode = Dictionary(grouping: all.filter { members.contains($0.node) }.sorted(), by: \.node).sorted { $0.key < $1.key }
+    package func healthMessage(of members: Set<NodeID>) -> String? {
+        let byNode = Dictionary(grouping: entries.filter { members.contains($0.node) }.sorted(), by: \.node).sorted { $0.key < $1.key }
         guard !byNode.isEmpty else { return nil }
         let nodes = byNode.map { node, found in
-            let named = found.prefix(Self.namedMax).map(\.name.description).joined(separator: ", ")
-            return "node \(node) (\(named)\(found.count > Self.namedMax ? " and \(found.count - Self.namedMax) more" : ""))"
+            let named = found.prefix(Self.tablesPerMessageMax).map(\.name.description).joined(separator: ", ")
+            return "node \(node) (\(named)\(found.count > Self.tablesPerMessageMax ? " and \(found.count - Self.tablesPerMessageMax) more" : ""))"
         }
         return "Not all nodes hold the same: .verify found differences from the master on \(nodes.joined(separator: ", ")); "
             + "run .rebuild on those nodes, then .verify again."
@@ -39,17 +39,17 @@ package struct KnownDifferences: Hashable, Sendable {
     // MARK: Serialization
 
     /// The stored form. Each entry has three NUL-terminated fields: node, database and table. No name can contain a NUL byte.
-    package var text: String { all.sorted().map { "\($0.node)\0\($0.name.database)\0\($0.name.table ?? "")\0" }.joined() }
+    package var serialized: String { entries.sorted().map { "\($0.node)\0\($0.name.database)\0\($0.name.table ?? "")\0" }.joined() }
 
     /// Returns nil if the text is malformed.
     package init?(text: String) {
         let words = text.split(separator: "\0", omittingEmptySubsequences: false).dropLast()
-        guard text.isEmpty || text.hasSuffix("\0"), words.count % 3 == 0, words.count <= 3 * Self.countMax else { return nil }
-        all = []
+        guard text.isEmpty || text.hasSuffix("\0"), words.count % 3 == 0, words.count <= 3 * Self.entriesMax else { return nil }
+        entries = []
         var rest = words[...]
         while let node = rest.popFirst(), let database = rest.popFirst(), let table = rest.popFirst() {
             guard let id = NodeID(node) else { return nil }
-            all.insert(Difference(id, TableName(database: String(database), table: table.isEmpty ? nil : String(table))))
+            entries.insert(Difference(id, TableName(database: String(database), table: table.isEmpty ? nil : String(table))))
         }
     }
 }

@@ -9,23 +9,23 @@ package import ClusterModel
 package struct TableComparison: Sendable {
     package enum Action: Equatable, Sendable {
         /// Fetch the key of the given row of the range from the given node.
-        case cut(KeyRange, row: Int, on: NodeID)
-        case sum(KeyRange, on: [NodeID])
-        case list(KeyRange, rowsMax: Int, on: [NodeID])
+        case findBoundary(KeyRange, row: Int, on: NodeID)
+        case checksum(KeyRange, on: [NodeID])
+        case listRows(KeyRange, rowsMax: Int, on: [NodeID])
         case finished
     }
 
     /// A differing range with more rows than this is bisected. A smaller one is compared row by row.
-    package static let listedRows = 100
+    package static let bisectAboveRows = 100
     /// The maximum number of row digests that a node returns for one range. It leaves room for a node that has more rows there than expected.
     package static let listedRowsMax = 400
     /// The search stops after this many ranges of one table were compared row by row, because it is evident by then that the table differs.
-    package static let listsMax = 50
+    package static let listingsMax = 50
 
     private enum State: Equatable {
-        case cutting
-        case summing(KeyRange, isLast: Bool)
-        case halving(Suspect)
+        case findingChunkEnd
+        case checksumming(KeyRange, isLast: Bool)
+        case bisecting(DifferingRange)
         /// Waiting for the checksums of one half of a differing range.
         case checkingHalf(KeyRange, [NodeID])
         case listing(KeyRange, [NodeID])
@@ -33,143 +33,143 @@ package struct TableComparison: Sendable {
     }
 
     /// A range whose checksum on `nodes` differs from the reference node's. `rows` is the highest row count of any node in the range.
-    private struct Suspect: Equatable {
+    private struct DifferingRange: Equatable {
         let range: KeyRange
         let nodes: [NodeID]
         let rows: Int
-        let fullest: NodeID
+        let nodeWithMostRows: NodeID
     }
 
-    private enum Work: Equatable {
+    private enum PendingStep: Equatable {
         case checkHalf(KeyRange, [NodeID])
-        case narrow(Suspect)
+        case narrow(DifferingRange)
     }
 
-    private let reference: NodeID
+    private let referenceNode: NodeID
     private let isKeyed: Bool
-    private var others: [NodeID]
-    private var state = State.cutting
-    private var work: [Work] = []
-    private var cursor: Key?
+    private var comparedNodes: [NodeID]
+    private var state = State.findingChunkEnd
+    private var pendingSteps: [PendingStep] = []
+    private var lastChunkEndKey: Key?
     private var isAtEnd = false
-    private var lists = 0
+    private var listingCount = 0
     /// The size of the next chunk.
-    package var size: ChunkSize
+    package var chunkSize: ChunkSize
     /// The number of the reference node's rows compared so far.
     package private(set) var rowsCompared = 0
-    package private(set) var findings: [NodeID: RowDifferences] = [:]
+    package private(set) var differencesByNode: [NodeID: RowDifferences] = [:]
 
     /// - Parameter reference: the node that the `others` are compared with.
     package init(reference: NodeID, others: [NodeID], isKeyed: Bool, size: ChunkSize = ChunkSize()) {
-        self.reference = reference
-        self.others = others
+        self.referenceNode = reference
+        self.comparedNodes = others
         self.isKeyed = isKeyed
-        self.size = size
+        self.chunkSize = size
     }
 
-    package mutating func began() -> Action {
+    package mutating func firstAction() -> Action {
         guard isKeyed else {
             isAtEnd = true
-            state = .summing(.all, isLast: true)
-            return .sum(.all, on: [reference] + others)
+            state = .checksumming(.all, isLast: true)
+            return .checksum(.all, on: [referenceNode] + comparedNodes)
         }
-        return cutNext()
+        return beginNextChunk()
     }
 
     /// Drops a node from the comparison. The outstanding action completes without its response.
-    package mutating func lost(_ node: NodeID) { others.removeAll { $0 == node } }
+    package mutating func dropNode(_ node: NodeID) { comparedNodes.removeAll { $0 == node } }
 
-    package mutating func wasCut(at key: Key?) -> Action {
+    package mutating func receiveBoundary(at key: Key?) -> Action {
         switch state {
-        case .cutting:
+        case .findingChunkEnd:
             isAtEnd = key == nil
-            let range = KeyRange(after: cursor, through: key)
-            cursor = key
-            state = .summing(range, isLast: isAtEnd)
-            return .sum(range, on: [reference] + others)
-        case .halving(let suspect):
+            let range = KeyRange(after: lastChunkEndKey, through: key)
+            lastChunkEndKey = key
+            state = .checksumming(range, isLast: isAtEnd)
+            return .checksum(range, on: [referenceNode] + comparedNodes)
+        case .bisecting(let suspect):
             // Compare the range row by row if the boundary key does not split it.
-            guard let key, key != suspect.range.through else { return list(suspect) }
-            work.append(.checkHalf(KeyRange(after: key, through: suspect.range.through), suspect.nodes))
-            work.append(.checkHalf(KeyRange(after: suspect.range.after, through: key), suspect.nodes))
-            return next()
-        case .summing, .checkingHalf, .listing, .finished: preconditionFailure("wasCut follows a cut action")
+            guard let key, key != suspect.range.inclusiveEnd else { return beginListing(suspect) }
+            pendingSteps.append(.checkHalf(KeyRange(after: key, through: suspect.range.inclusiveEnd), suspect.nodes))
+            pendingSteps.append(.checkHalf(KeyRange(after: suspect.range.exclusiveStart, through: key), suspect.nodes))
+            return nextAction()
+        case .checksumming, .checkingHalf, .listing, .finished: preconditionFailure("wasCut follows a cut action")
         }
     }
 
-    package mutating func summed(_ sums: [NodeID: RangeChecksum]) -> Action {
+    package mutating func receiveChecksums(_ sums: [NodeID: RangeChecksum]) -> Action {
         switch state {
-        case .summing(let range, _):
-            rowsCompared += sums[reference]?.rows ?? 0
-            compareSums(range, others, sums)
-            return next()
+        case .checksumming(let range, _):
+            rowsCompared += sums[referenceNode]?.rowCount ?? 0
+            compareSums(range, comparedNodes, sums)
+            return nextAction()
         case .checkingHalf(let range, let nodes):
             compareSums(range, nodes, sums)
-            return next()
-        case .cutting, .halving, .listing, .finished: preconditionFailure("summed follows a sum action")
+            return nextAction()
+        case .findingChunkEnd, .bisecting, .listing, .finished: preconditionFailure("summed follows a sum action")
         }
     }
 
-    package mutating func listed(_ rows: [NodeID: [RowDigest]]) -> Action {
+    package mutating func receiveRowDigests(_ rows: [NodeID: [RowDigest]]) -> Action {
         guard case .listing(_, let nodes) = state else { preconditionFailure("listed follows a list action") }
-        lists += 1
+        listingCount += 1
         for node in nodes {
-            guard let wanted = rows[reference], let here = rows[node] else { continue }
-            findings[node, default: RowDifferences()].compare(wanted, here)
-            if max(wanted.count, here.count) >= Self.listedRowsMax { findings[node]?.isCut = true }
+            guard let wanted = rows[referenceNode], let here = rows[node] else { continue }
+            differencesByNode[node, default: RowDifferences()].compare(wanted, here)
+            if max(wanted.count, here.count) >= Self.listedRowsMax { differencesByNode[node]?.isSearchIncomplete = true }
         }
-        guard lists < Self.listsMax else { return giveUp() }
-        return next()
+        guard listingCount < Self.listingsMax else { return stopSearch() }
+        return nextAction()
     }
 
     // MARK: Steps
 
     private mutating func compareSums(_ range: KeyRange, _ nodes: [NodeID], _ sums: [NodeID: RangeChecksum]) {
-        guard let wanted = sums[reference] else { return }
+        guard let wanted = sums[referenceNode] else { return }
         let differing = nodes.filter { node in sums[node].map { $0 != wanted } ?? false }
         guard !differing.isEmpty else { return }
         guard isKeyed else {
-            for node in differing { findings[node, default: RowDifferences()].counts = (sums[node]?.rows ?? 0, wanted.rows) }
+            for node in differing { differencesByNode[node, default: RowDifferences()].keylessRowCounts = (sums[node]?.rowCount ?? 0, wanted.rowCount) }
             return
         }
-        var (fullest, rows) = (reference, wanted.rows)
-        for node in differing where sums[node]?.rows ?? 0 > rows { (fullest, rows) = (node, sums[node]?.rows ?? 0) }
-        work.append(.narrow(Suspect(range: range, nodes: differing, rows: rows, fullest: fullest)))
+        var (fullest, rows) = (referenceNode, wanted.rowCount)
+        for node in differing where sums[node]?.rowCount ?? 0 > rows { (fullest, rows) = (node, sums[node]?.rowCount ?? 0) }
+        pendingSteps.append(.narrow(DifferingRange(range: range, nodes: differing, rows: rows, nodeWithMostRows: fullest)))
     }
 
-    private mutating func next() -> Action {
-        guard let step = work.popLast() else { return cutNext() }
+    private mutating func nextAction() -> Action {
+        guard let step = pendingSteps.popLast() else { return beginNextChunk() }
         switch step {
         case .checkHalf(let range, let nodes):
-            let nodes = nodes.filter { others.contains($0) }
-            guard !nodes.isEmpty else { return next() }
+            let nodes = nodes.filter { comparedNodes.contains($0) }
+            guard !nodes.isEmpty else { return nextAction() }
             state = .checkingHalf(range, nodes)
-            return .sum(range, on: [reference] + nodes)
+            return .checksum(range, on: [referenceNode] + nodes)
         case .narrow(let suspect):
-            guard suspect.rows > Self.listedRows, suspect.fullest == reference || others.contains(suspect.fullest) else { return list(suspect) }
-            state = .halving(suspect)
-            return .cut(suspect.range, row: suspect.rows / 2, on: suspect.fullest)
+            guard suspect.rows > Self.bisectAboveRows, suspect.nodeWithMostRows == referenceNode || comparedNodes.contains(suspect.nodeWithMostRows) else { return beginListing(suspect) }
+            state = .bisecting(suspect)
+            return .findBoundary(suspect.range, row: suspect.rows / 2, on: suspect.nodeWithMostRows)
         }
     }
 
-    private mutating func list(_ suspect: Suspect) -> Action {
-        let nodes = suspect.nodes.filter { others.contains($0) }
-        guard !nodes.isEmpty else { return next() }
+    private mutating func beginListing(_ suspect: DifferingRange) -> Action {
+        let nodes = suspect.nodes.filter { comparedNodes.contains($0) }
+        guard !nodes.isEmpty else { return nextAction() }
         state = .listing(suspect.range, nodes)
-        return .list(suspect.range, rowsMax: Self.listedRowsMax, on: [reference] + nodes)
+        return .listRows(suspect.range, rowsMax: Self.listedRowsMax, on: [referenceNode] + nodes)
     }
 
-    private mutating func cutNext() -> Action {
-        guard !isAtEnd, !others.isEmpty else {
+    private mutating func beginNextChunk() -> Action {
+        guard !isAtEnd, !comparedNodes.isEmpty else {
             state = .finished
             return .finished
         }
-        state = .cutting
-        return .cut(KeyRange(after: cursor), row: size.rows, on: reference)
+        state = .findingChunkEnd
+        return .findBoundary(KeyRange(after: lastChunkEndKey), row: chunkSize.rows, on: referenceNode)
     }
 
-    private mutating func giveUp() -> Action {
-        for node in findings.keys { findings[node]?.isCut = true }
+    private mutating func stopSearch() -> Action {
+        for node in differencesByNode.keys { differencesByNode[node]?.isSearchIncomplete = true }
         state = .finished
         return .finished
     }

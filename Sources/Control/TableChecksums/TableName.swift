@@ -13,7 +13,7 @@ package struct TableName: Hashable, Sendable, Comparable, CustomStringConvertibl
     package var description: String { table.map { "\(database).\($0)" } ?? database }
 
     /// The name quoted for SQL.
-    var sql: String { table.map { "\(Quoting.name(database)).\(Quoting.name($0))" } ?? Quoting.name(database) }
+    var quotedForSQL: String { table.map { "\(Quoting.identifier(database)).\(Quoting.identifier($0))" } ?? Quoting.identifier(database) }
 
     /// Orders by database, with each database before its tables.
     package static func < (a: TableName, b: TableName) -> Bool { (a.database, a.table ?? "") < (b.database, b.table ?? "") }

@@ -10,32 +10,32 @@ package struct TableSchema: Hashable, Sendable {
 
     package let kind: Kind
     /// The output of `SHOW CREATE`, without the AUTO_INCREMENT counter.
-    package let definition: String
+    package let createStatement: String
     /// The storage engine. Empty for an object that has none, such as a view.
     package let engine: String
     /// Whether the engine supports consistent snapshots.
     package let isTransactional: Bool
     package let columns: [ColumnSchema]
     /// The unique index by which the table is split into chunks. Empty if none is suitable.
-    package let index: String
+    package let chunkIndexName: String
     /// The columns of the index `chunkIndexName`.
-    package let key: [ColumnSchema]
+    package let keyColumns: [ColumnSchema]
 
     package init(
         kind: Kind, definition: String, engine: String = "", isTransactional: Bool = false, columns: [ColumnSchema] = [], index: String = "",
         key: [ColumnSchema] = []
     ) {
         self.kind = kind
-        self.definition = definition
+        self.createStatement = definition
         self.engine = engine
         self.isTransactional = isTransactional
         self.columns = columns
-        self.index = index
-        self.key = key
+        self.chunkIndexName = index
+        self.keyColumns = key
     }
 
     /// The parts of an object that are compared.
-    package enum Comparison: Equatable, Sendable {
+    package enum ComparisonMode: Equatable, Sendable {
         case definitionOnly
         /// Rows are compared in chunks if the table has a key, and otherwise in a single statement.
         case rows(isKeyed: Bool)
@@ -43,35 +43,35 @@ package struct TableSchema: Hashable, Sendable {
         case skipped(String)
     }
 
-    package var comparison: Comparison {
+    package var comparisonMode: ComparisonMode {
         switch kind {
         case .database, .view: .definitionOnly
         case .sequence: .skipped("a sequence's values have no snapshot; its definition is the same")
         case .table, .versioned:
             isTransactional
-                ? .rows(isKeyed: !key.isEmpty)
+                ? .rows(isKeyed: !keyColumns.isEmpty)
                 : .skipped("\(engine) has no transactions, so no snapshot of its rows; its definition is the same")
         }
     }
 
     /// Describes how another node's schema differs from this one, which is the master's.
-    package func difference(_ other: TableSchema) -> String {
+    package func describeDifference(_ other: TableSchema) -> String {
         if kind != other.kind { return "it is a \(other.kind.rawValue.lowercased()) here, a \(kind.rawValue.lowercased()) on the master" }
         for (own, their) in zip(columns, other.columns) where own != their {
-            return "column \(Self.explanation(their)) here, \(Self.explanation(own)) on the master"
+            return "column \(Self.nameAndType(their)) here, \(Self.nameAndType(own)) on the master"
         }
         if columns.count != other.columns.count {
             let (more, place) = columns.count > other.columns.count ? (columns, "missing") : (other.columns, "extra")
-            return "column \(Self.explanation(more[min(columns.count, other.columns.count)])) is \(place) here"
+            return "column \(Self.nameAndType(more[min(columns.count, other.columns.count)])) is \(place) here"
         }
-        let lines = definition.split(separator: "\n", omittingEmptySubsequences: false)
-        let others = other.definition.split(separator: "\n", omittingEmptySubsequences: false)
+        let lines = createStatement.split(separator: "\n", omittingEmptySubsequences: false)
+        let others = other.createStatement.split(separator: "\n", omittingEmptySubsequences: false)
         let at = zip(lines, others).first { $0 != $1 }
         let (own, their) = at ?? (lines.dropFirst(others.count).first ?? "nothing more", others.dropFirst(lines.count).first ?? "nothing more")
-        return "its definition differs: \(Self.shown(their)) here, \(Self.shown(own)) on the master"
+        return "its definition differs: \(Self.shortenedLine(their)) here, \(Self.shortenedLine(own)) on the master"
     }
 
-    private static func explanation(_ column: ColumnSchema) -> String { "\(column.name) \(column.type)" }
+    private static func nameAndType(_ column: ColumnSchema) -> String { "\(column.name) \(column.type)" }
 
-    private static func shown(_ line: Substring) -> String { String(line.drop { $0 == " " }.prefix(120)) }
+    private static func shortenedLine(_ line: Substring) -> String { String(line.drop { $0 == " " }.prefix(120)) }
 }

@@ -6,15 +6,15 @@ package struct VerifyReply: Hashable, Sendable {
 
     package init(rows: [[String?]]) { self.rows = rows }
 
-    package static let done = VerifyReply(rows: [])
+    package static let empty = VerifyReply(rows: [])
 
     private var firstRow: [String?] { rows.first ?? [] }
-    private func field(_ index: Int) -> String? { index < firstRow.count ? firstRow[index] : nil }
+    private func firstRowField(_ index: Int) -> String? { index < firstRow.count ? firstRow[index] : nil }
 
     // MARK: Accessors by request
 
     /// In a reply to `pauseApplying`, the last sequence number that the slave may apply. In a reply to `snapshot`, the snapshot's GTID.
-    package var first: String? { field(0) }
+    package var firstField: String? { firstRowField(0) }
 
     /// In a reply to `listNodes`, each node's ID and address.
     package var nodes: [(id: NodeID, address: String)] {
@@ -24,22 +24,22 @@ package struct VerifyReply: Hashable, Sendable {
         }
     }
 
-    package var names: [TableName] {
+    package var tableNames: [TableName] {
         rows.compactMap { row in row.count == 2 ? row[0].map { TableName(database: $0, table: row[1]) } : nil }
     }
 
     /// In a reply to `findBoundary`, the key of the requested row, or nil if the range has fewer rows.
-    package var key: Key? {
+    package var boundaryKey: Key? {
         let parts = firstRow.compactMap { $0 }
         return parts.isEmpty || parts.count != firstRow.count ? nil : Key(parts)
     }
 
-    package var sum: RangeChecksum? {
-        guard let rows = field(0).flatMap({ Int($0) }) else { return nil }
-        return RangeChecksum(rows: rows, sum: field(1) ?? "0")
+    package var checksum: RangeChecksum? {
+        guard let rows = firstRowField(0).flatMap({ Int($0) }) else { return nil }
+        return RangeChecksum(rows: rows, sum: firstRowField(1) ?? "0")
     }
 
-    package var digests: [RowDigest] {
+    package var rowDigests: [RowDigest] {
         rows.compactMap { row in
             let fields = row.compactMap { $0 }
             guard fields.count == row.count, let digest = fields.last else { return nil }
@@ -56,17 +56,17 @@ package struct VerifyReply: Hashable, Sendable {
             rows = [[nil, nil, nil, nil, nil, String(sequence)]]
             return
         }
-        let head = [shape.kind.rawValue, shape.engine, shape.isTransactional ? "1" : "0", shape.index, shape.definition, String(sequence)]
+        let head = [shape.kind.rawValue, shape.engine, shape.isTransactional ? "1" : "0", shape.chunkIndexName, shape.createStatement, String(sequence)]
         rows =
             [head]
-            + [("c", shape.columns), ("k", shape.key)].flatMap { mark, columns in
+            + [("c", shape.columns), ("k", shape.keyColumns)].flatMap { mark, columns in
                 columns.map { [mark, $0.name, $0.type, $0.characterSet, $0.collation] }
             }
     }
 
     /// In a reply to `readSchema`, the table's schema, or nil if the table does not exist.
-    package var shape: TableSchema? {
-        guard let kind = field(0).flatMap(TableSchema.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
+    package var schema: TableSchema? {
+        guard let kind = firstRowField(0).flatMap(TableSchema.Kind.init(rawValue:)), firstRow.count == 6 else { return nil }
         func columns(_ mark: String) -> [ColumnSchema] {
             rows.dropFirst().compactMap { row in
                 guard row.count == 5, row[0] == mark, let name = row[1], let type = row[2] else { return nil }
@@ -74,10 +74,10 @@ package struct VerifyReply: Hashable, Sendable {
             }
         }
         return TableSchema(
-            kind: kind, definition: field(4) ?? "", engine: field(1) ?? "", isTransactional: field(2) == "1", columns: columns("c"),
-            index: field(3) ?? "", key: columns("k"))
+            kind: kind, definition: firstRowField(4) ?? "", engine: firstRowField(1) ?? "", isTransactional: firstRowField(2) == "1", columns: columns("c"),
+            index: firstRowField(3) ?? "", key: columns("k"))
     }
 
     /// The sequence number of the last transaction that the node had applied when it reported the schema.
-    package var sequence: UInt64 { field(5).flatMap { UInt64($0) } ?? 0 }
+    package var appliedSequence: UInt64 { firstRowField(5).flatMap { UInt64($0) } ?? 0 }
 }

@@ -1,67 +1,67 @@
 /// A request from the node that coordinates a verification to a participant. It is sent as a keyword followed by fields.
 package enum VerifyRequest: Hashable, Sendable {
     /// List the cluster's nodes. Sent to the master, which learns of new members first.
-    case nodes
+    case listNodes
     /// Rotate the binlog file if it is large, so that a snapshot's position can be found quickly. Sent to the master.
-    case prepare
+    case prepareSnapshot
     /// List one page of the table and database names that follow `after`.
-    case names(database: String?, table: String?, after: TableName?)
+    case listTables(database: String?, table: String?, after: TableName?)
     /// Return the table's schema once the node has applied the sequence number `atLeast`. With 0, the node does not wait.
-    case shape(TableName, atLeast: UInt64)
+    case readSchema(TableName, atLeast: UInt64)
     /// Briefly pause applying after the transactions already passed to the database. Sent to a slave.
-    case hold
+    case pauseApplying
     /// Open a consistent snapshot once the node has applied the sequence number `atLeast`. Sent to the master.
     case snapshot(atLeast: UInt64)
     /// Open a consistent snapshot at exactly the given sequence number, then resume applying. Sent to a paused slave.
     case snapshotAt(UInt64)
     case endSnapshot
     /// `findBoundary`, `checksum` and `listRows` must name the same table as the preceding `readSchema` request.
-    case cut(TableName, KeyRange, row: Int)
-    case sum(TableName, KeyRange)
-    case list(TableName, KeyRange, rowsMax: Int)
+    case findBoundary(TableName, KeyRange, row: Int)
+    case checksum(TableName, KeyRange)
+    case listRows(TableName, KeyRange, rowsMax: Int)
     /// Replace the node's stored list of known differences.
-    case keep(KnownDifferences)
+    case storeDifferences(KnownDifferences)
 }
 
 /// The reason that a verification request failed.
 package enum VerifyError: Error, Hashable, Sendable {
     /// The table was altered after the snapshot was opened, or is locked by DDL. A new snapshot may succeed.
-    case redefined(String)
+    case schemaChanged(String)
     /// The slave resumed applying before the snapshot was opened, or is already past the requested position.
-    case passed
+    case positionMissed
     /// The slave did not reach the position in time.
-    case behind(String)
+    case catchUpTimedOut(String)
     /// The node is taking part in another verification.
     case busy
     case failed(String)
     /// The node is no longer reachable.
-    case lost(String)
+    case nodeLost(String)
 
     package var explanation: String {
         switch self {
-        case .redefined(let why): "its definition keeps changing (\(why))"
-        case .passed: "the node could not be held at one position"
-        case .behind(let explanation), .failed(let explanation), .lost(let explanation): explanation
+        case .schemaChanged(let why): "its definition keeps changing (\(why))"
+        case .positionMissed: "the node could not be held at one position"
+        case .catchUpTimedOut(let explanation), .failed(let explanation), .nodeLost(let explanation): explanation
         case .busy: "another verification is reading this node"
         }
     }
 }
 
 extension VerifyRequest {
-    package var fields: [String?] {
+    package var wireFields: [String?] {
         switch self {
-        case .nodes: ["nodes"]
-        case .prepare: ["prepare"]
-        case .names(let database, let table, let after): ["names", database, table, after?.database, after?.table]
-        case .shape(let name, let sequence): ["shape", name.database, name.table, String(sequence)]
-        case .hold: ["hold"]
+        case .listNodes: ["nodes"]
+        case .prepareSnapshot: ["prepare"]
+        case .listTables(let database, let table, let after): ["names", database, table, after?.database, after?.table]
+        case .readSchema(let name, let sequence): ["shape", name.database, name.table, String(sequence)]
+        case .pauseApplying: ["hold"]
         case .snapshot(let sequence): ["snapshot", String(sequence)]
         case .snapshotAt(let sequence): ["snapshot-at", String(sequence)]
         case .endSnapshot: ["end-snapshot"]
-        case .cut(let name, let range, let row): ["cut", name.database, name.table, String(row)] + Self.fields(range)
-        case .sum(let name, let range): ["sum", name.database, name.table] + Self.fields(range)
-        case .list(let name, let range, let rows): ["list", name.database, name.table, String(rows)] + Self.fields(range)
-        case .keep(let known): ["keep", known.text]
+        case .findBoundary(let name, let range, let row): ["cut", name.database, name.table, String(row)] + Self.wireFields(range)
+        case .checksum(let name, let range): ["sum", name.database, name.table] + Self.wireFields(range)
+        case .listRows(let name, let range, let rows): ["list", name.database, name.table, String(rows)] + Self.wireFields(range)
+        case .storeDifferences(let known): ["keep", known.serialized]
         }
     }
 
@@ -76,30 +76,30 @@ extension VerifyRequest {
         }
         let request: VerifyRequest?
         switch text() {
-        case "nodes": request = .nodes
-        case "prepare": request = .prepare
+        case "nodes": request = .listNodes
+        case "prepare": request = .prepareSnapshot
         case "names":
             let (database, table, after, afterTable) = (text(), text(), text(), text())
-            request = .names(database: database, table: table, after: after.map { TableName(database: $0, table: afterTable) })
-        case "shape": request = name().flatMap { name in number().map { .shape(name, atLeast: $0) } }
-        case "hold": request = .hold
+            request = .listTables(database: database, table: table, after: after.map { TableName(database: $0, table: afterTable) })
+        case "shape": request = name().flatMap { name in number().map { .readSchema(name, atLeast: $0) } }
+        case "hold": request = .pauseApplying
         case "snapshot": request = number().map { .snapshot(atLeast: $0) }
         case "snapshot-at": request = number().map { .snapshotAt($0) }
         case "end-snapshot": request = .endSnapshot
         case "cut":
             request = name().flatMap { name in
-                guard let row = number().flatMap({ Int(exactly: $0) }), row > 0, let range = Self.range(&rest) else { return nil }
-                return .cut(name, range, row: row)
+                guard let row = number().flatMap({ Int(exactly: $0) }), row > 0, let range = Self.decodeRange(&rest) else { return nil }
+                return .findBoundary(name, range, row: row)
             }
-        case "sum": request = name().flatMap { name in Self.range(&rest).map { .sum(name, $0) } }
+        case "sum": request = name().flatMap { name in Self.decodeRange(&rest).map { .checksum(name, $0) } }
         case "list":
             request = name().flatMap { name in
                 guard let rows = number().flatMap({ Int(exactly: $0) }), (1...TableComparison.listedRowsMax).contains(rows),
-                    let range = Self.range(&rest)
+                    let range = Self.decodeRange(&rest)
                 else { return nil }
-                return .list(name, range, rowsMax: rows)
+                return .listRows(name, range, rowsMax: rows)
             }
-        case "keep": request = text().flatMap { KnownDifferences(text: $0) }.map { .keep($0) }
+        case "keep": request = text().flatMap { KnownDifferences(text: $0) }.map { .storeDifferences($0) }
         default: request = nil
         }
         guard let request, rest.isEmpty else { return nil }
@@ -107,16 +107,16 @@ extension VerifyRequest {
     }
 
     /// Encodes each bound as its number of parts (0 if unbounded), followed by the parts.
-    private static func fields(_ range: KeyRange) -> [String?] {
-        [range.after, range.through].flatMap { key in [String(key?.parts.count ?? 0)] + (key?.parts ?? []) }
+    private static func wireFields(_ range: KeyRange) -> [String?] {
+        [range.exclusiveStart, range.inclusiveEnd].flatMap { key in [String(key?.columnValues.count ?? 0)] + (key?.columnValues ?? []) }
     }
 
-    private static func range(_ rest: inout ArraySlice<String?>) -> KeyRange? {
-        guard let after = bound(&rest), let through = bound(&rest) else { return nil }
+    private static func decodeRange(_ rest: inout ArraySlice<String?>) -> KeyRange? {
+        guard let after = decodeBound(&rest), let through = decodeBound(&rest) else { return nil }
         return KeyRange(after: after, through: through)
     }
 
-    private static func bound(_ rest: inout ArraySlice<String?>) -> Key?? {
+    private static func decodeBound(_ rest: inout ArraySlice<String?>) -> Key?? {
         guard let count = (rest.popFirst() ?? nil).flatMap({ Int($0) }), (0...64).contains(count), rest.count >= count else { return nil }
         let parts = rest.prefix(count).compactMap { $0 }
         rest = rest.dropFirst(count)
@@ -127,25 +127,25 @@ extension VerifyRequest {
 
 extension VerifyError {
     /// The wire format: a keyword and a message.
-    package var fields: [String?] {
+    package var wireFields: [String?] {
         switch self {
-        case .redefined(let why): ["redefined", why]
-        case .passed: ["passed", nil]
-        case .behind(let explanation): ["behind", explanation]
+        case .schemaChanged(let why): ["redefined", why]
+        case .positionMissed: ["passed", nil]
+        case .catchUpTimedOut(let explanation): ["behind", explanation]
         case .busy: ["busy", nil]
         case .failed(let explanation): ["failed", explanation]
-        case .lost(let explanation): ["lost", explanation]
+        case .nodeLost(let explanation): ["lost", explanation]
         }
     }
 
     package init(_ fields: [String?]) {
         let explanation = fields.dropFirst().first.flatMap { $0 } ?? ""
         switch fields.first ?? nil {
-        case "redefined": self = .redefined(explanation)
-        case "passed": self = .passed
-        case "behind": self = .behind(explanation)
+        case "redefined": self = .schemaChanged(explanation)
+        case "passed": self = .positionMissed
+        case "behind": self = .catchUpTimedOut(explanation)
         case "busy": self = .busy
-        case "lost": self = .lost(explanation)
+        case "lost": self = .nodeLost(explanation)
         default: self = .failed(explanation)
         }
     }

@@ -1,15 +1,15 @@
 /// Statistics per digest, that is, per group of statements that differ only in their literals.
 /// When the table is full, the half of the digests with the least total time is evicted.
 package struct DigestTable: Sendable {
-    package static let countMax = 1000
-    package static let columns = [
+    package static let digestsMax = 1000
+    package static let columnNames = [
         "digest", "count", "errors", "rows", "total_ms", "p50_ms", "p95_ms", "p99_ms", "max_ms", "ran_here", "forwarded", "statement",
     ]
-    private static let shapesMax = 8 * countMax
+    private static let shapeHashesMax = 8 * digestsMax
 
     private struct Entry {
         let text: String
-        var tally = StatementCounters()
+        var counters = StatementCounters()
     }
 
     private var entries: [Entry] = []
@@ -20,48 +20,48 @@ package struct DigestTable: Sendable {
     package init() {}
 
     /// - Parameter text: returns the statement without its literals. It is called only if the hash `shape` is not yet known.
-    package mutating func add(_ run: StatementRun, shape: UInt64, text: () -> String) {
-        if let place = indexByShape[shape] { return entries[place].tally.add(run) }
+    package mutating func add(_ run: StatementMeasurement, shape: UInt64, text: () -> String) {
+        if let place = indexByShape[shape] { return entries[place].counters.add(run) }
         let text = text()
-        if entries.count >= Self.countMax, indexByText[text] == nil { evictLighterHalf() }
-        if indexByShape.count >= Self.shapesMax { indexByShape = [:] }
-        let place = place(of: text)
+        if entries.count >= Self.digestsMax, indexByText[text] == nil { evictCheaperHalf() }
+        if indexByShape.count >= Self.shapeHashesMax { indexByShape = [:] }
+        let place = findOrAddEntry(of: text)
         indexByShape[shape] = place
-        entries[place].tally.add(run)
+        entries[place].counters.add(run)
     }
 
     /// Merges another table without evicting anything.
     package mutating func add(_ other: DigestTable) {
         guard !entries.isEmpty else { return self = other }
         for entry in other.entries {
-            let place = place(of: entry.text)
-            entries[place].tally.add(entry.tally)
+            let place = findOrAddEntry(of: entry.text)
+            entries[place].counters.add(entry.counters)
         }
     }
 
-    private mutating func place(of text: String) -> Int {
+    private mutating func findOrAddEntry(of text: String) -> Int {
         if let place = indexByText[text] { return place }
         indexByText[text] = entries.count
         entries.append(Entry(text: text))
         return entries.count - 1
     }
 
-    private mutating func evictLighterHalf() {
-        (entries, indexByText, indexByShape) = (heaviest(Self.countMax / 2), [:], [:])
+    private mutating func evictCheaperHalf() {
+        (entries, indexByText, indexByShape) = (topByTotalTime(Self.digestsMax / 2), [:], [:])
         for (place, entry) in entries.enumerated() { indexByText[entry.text] = place }
     }
 
-    private func heaviest(_ count: Int) -> [Entry] { Array(entries.sorted { $0.tally.durations.totalUs > $1.tally.durations.totalUs }.prefix(count)) }
+    private func topByTotalTime(_ count: Int) -> [Entry] { Array(entries.sorted { $0.counters.durations.totalUs > $1.counters.durations.totalUs }.prefix(count)) }
 
     /// Returns one row, with the fields in `columnNames`, for each of the `most` digests with the greatest total time.
     package func rows(most: Int) -> [[String?]] {
-        heaviest(most).map { entry in
-            let (tally, times) = (entry.tally, entry.tally.durations)
-            var row: [String?] = [Self.digest(of: entry.text), "\(times.count)", "\(tally.errors)", "\(tally.rows)"]
+        topByTotalTime(most).map { entry in
+            let (tally, times) = (entry.counters, entry.counters.durations)
+            var row: [String?] = [Self.digest(of: entry.text), "\(times.count)", "\(tally.errorCount)", "\(tally.rowCount)"]
             for time in [times.totalUs, times.percentile(50), times.percentile(95), times.percentile(99), times.longestUs] {
-                row.append(time?.inThousands)
+                row.append(time?.dividedBy1000Text)
             }
-            return row + ["\(times.count - tally.forwarded)", "\(tally.forwarded)", entry.text]
+            return row + ["\(times.count - tally.forwardedCount)", "\(tally.forwardedCount)", entry.text]
         }
     }
 

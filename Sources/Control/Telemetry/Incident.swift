@@ -2,55 +2,55 @@ import ClusterModel
 
 /// An event from a node's audit log.
 package struct Incident: Hashable, Sendable {
-    package static let failover = "failover"
-    package static let switchover = "switchover"
-    package static let takenBack = "what this node's log had beyond the cluster's is cut off"
+    package static let failoverEvent = "failover"
+    package static let switchoverEvent = "switchover"
+    package static let logTruncatedEvent = "what this node's log had beyond the cluster's is cut off"
     /// The events that are copied to every node, because the node that recorded them may be the next to fail.
-    package static let shared = [failover, switchover, takenBack]
+    package static let broadcastEvents = [failoverEvent, switchoverEvent, logTruncatedEvent]
     /// The key in `details` that marks an event copied from another node. Its value is the ID of that node.
-    package static let origin = "told_by"
+    package static let originNodeKey = "told_by"
 
     package let time: String
     package let node: String
-    package let what: String
+    package let eventName: String
     package let details: [String: String]
 
     package init(time: String, node: String, what: String, details: [String: String]) {
         var details = details
-        self.node = details.removeValue(forKey: Self.origin) ?? node
-        (self.time, self.what, self.details) = (time, what, details)
+        self.node = details.removeValue(forKey: Self.originNodeKey) ?? node
+        (self.time, self.eventName, self.details) = (time, what, details)
     }
 
     /// A one-sentence description.
     package var summary: String {
-        details["summary"] ?? what + (details.isEmpty ? "" : " (" + sortedDetails.map { "\($0): \($1)" }.joined(separator: ", ") + ")")
+        details["summary"] ?? eventName + (details.isEmpty ? "" : " (" + sortedDetails.map { "\($0): \($1)" }.joined(separator: ", ") + ")")
     }
 
     private var sortedDetails: [(key: String, value: String)] { details.filter { $0.key != "summary" }.sorted { $0.key < $1.key } }
 
-    package var document: JSONValueTree { document(summary) }
+    package var json: JSONValueTree { json(summary) }
 
-    private func document(_ summary: String) -> JSONValueTree {
+    private func json(_ summary: String) -> JSONValueTree {
         .object([
-            ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(what)), ("summary", .text(summary)),
+            ("time", .text(time)), ("node", .number(Int(node))), ("event", .text(eventName)), ("summary", .text(summary)),
             ("details", .object(sortedDetails.map { ($0, .text($1)) })),
         ])
     }
 
     /// Merges several nodes' events, oldest first and without duplicates.
     /// The summary of a failover or switchover also mentions the transactions that it caused to be truncated from a node's log.
-    package static func history(_ incidents: [Incident]) -> JSONValueTree {
+    package static func historyJSON(_ incidents: [Incident]) -> JSONValueTree {
         var seen: Set<Incident> = []
         let all = incidents.sorted { $0.time < $1.time }.filter { seen.insert($0).inserted }
-        let changes = all.filter { $0.what == failover || $0.what == switchover }
-        let costs = Dictionary(grouping: all.filter { $0.what == takenBack }) { $0.cause(among: changes) }
-        return .list(all.map { $0.document(([$0] + (costs[$0] ?? [])).map(\.summary).joined(separator: "; ")) })
+        let changes = all.filter { $0.eventName == failoverEvent || $0.eventName == switchoverEvent }
+        let costs = Dictionary(grouping: all.filter { $0.eventName == logTruncatedEvent }) { $0.causingMasterChange(among: changes) }
+        return .list(all.map { $0.json(([$0] + (costs[$0] ?? [])).map(\.summary).joined(separator: "; ")) })
     }
 
     private var epoch: UInt64 { details["epoch"].flatMap { UInt64($0) } ?? 0 }
 
     /// For a log truncation, returns the change of master that caused it: the first one after the truncated transactions were written.
-    private func cause(among changes: [Incident]) -> Incident? {
+    private func causingMasterChange(among changes: [Incident]) -> Incident? {
         guard let written = details["last"].flatMap({ GTID($0) })?.epoch.rawValue else { return changes.first { $0.epoch == epoch } }
         return changes.filter { $0.epoch > written && $0.epoch <= epoch }.min { $0.epoch < $1.epoch }
     }

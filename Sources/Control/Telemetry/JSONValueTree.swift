@@ -4,11 +4,11 @@ import TextProtocol
 package enum JSONValueTree: Sendable {
     case text(String?)
     case number(Int?)
-    case flag(Bool)
+    case boolean(Bool)
     case list([JSONValueTree])
     case object([(String, JSONValueTree)])
 
-    package var bytes: [UInt8] {
+    package var encodedBytes: [UInt8] {
         var out: [UInt8] = []
         write(into: &out)
         return out
@@ -19,7 +19,7 @@ package enum JSONValueTree: Sendable {
         case .text(nil), .number(nil): out += "null".utf8
         case .text(var text?): text.withUTF8 { JSONText.append(string: UnsafeRawBufferPointer($0), to: &out) }
         case .number(let number?): out += String(number).utf8
-        case .flag(let flag): out += String(flag).utf8
+        case .boolean(let flag): out += String(flag).utf8
         case .list(let values):
             out.append(UInt8(ascii: "["))
             for (index, value) in values.enumerated() {

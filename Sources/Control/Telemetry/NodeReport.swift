@@ -7,35 +7,35 @@ package struct NodeReport: Equatable, Sendable {
     /// The node's role, or nil if it runs a newer release and reports a role that this one does not know.
     package var role: ReportedRole?
     package var state = MemberState.starting
-    package var health = ""
-    package var applied = ""
+    package var healthText = ""
+    package var appliedPosition = ""
     /// The addresses for MySQL and HTTP clients. Each is empty if the node has no such listener.
-    package var mysql = ""
-    package var http = ""
+    package var mysqlAddress = ""
+    package var httpURL = ""
     /// Problems that `state` does not show, as sentences.
-    package var troubles = ""
+    package var healthProblems = ""
     /// A description of the long-running operations in progress.
-    package var progress = ""
+    package var progressText = ""
     /// Whether the database responds and has disk space.
-    package var isDatabaseWell = false
+    package var isDatabaseHealthy = false
     /// Whether the node serves reads or, on a witness, is ready to vote.
     package var isServing = false
-    package var takesWrites = false
-    package var hearsMaster = false
+    package var acceptsWrites = false
+    package var isInContactWithMaster = false
     /// Whether the node counts toward the quorum that commits wait for.
     package var isSynchronous = false
-    package var isPaused = false
-    package var clients = 0
+    package var isFailoverPaused = false
+    package var clientCount = 0
     /// An opaque value that changes whenever the node records an audit event.
-    package var lastEvent = ""
+    package var lastEventID = ""
     /// The replication lag. Nil if the node is not a slave, or its lag is unknown.
     package var lagMs: Int?
     package var lagBytes: Int?
     /// How long the database has left a health check unanswered.
-    package var silentMs = 0
+    package var databaseUnresponsiveMs = 0
     /// On a master, the number of further node failures that writes would survive. See `Redundancy`.
-    package var tolerated: Int?
-    package var failsOver = false
+    package var failuresTolerated: Int?
+    package var hasAutomaticFailover = false
 
     package init() {}
 
@@ -43,12 +43,12 @@ package struct NodeReport: Equatable, Sendable {
     package var isWitness: Bool { role == .witness }
 
     /// The response body for a probe, with Patroni's field names.
-    package var document: JSONValueTree {
+    package var json: JSONValueTree {
         .object([
             ("name", .text("\(id)")), ("role", .text(isMaster ? "primary" : isWitness ? "witness" : "replica")),
             ("state", .text(isServing ? "running" : "\(state)")), ("replication_state", .text(isMaster ? nil : "\(state)")),
             ("timeline", .number(epoch)),
-            ("lag", .number(lagBytes)), ("lag_ms", .number(lagMs)), ("pause", .flag(isPaused)),
+            ("lag", .number(lagBytes)), ("lag_ms", .number(lagMs)), ("pause", .boolean(isFailoverPaused)),
         ])
     }
 }
@@ -64,27 +64,27 @@ extension NodeReport {
         set { state = MemberState(name: newValue) }
     }
 
-    private static var texts: [WritableKeyPath<Self, String>] {
-        [\.roleName, \.stateName, \.health, \.applied, \.mysql, \.http, \.troubles, \.progress, \.lastEvent]
+    private static var textKeyPaths: [WritableKeyPath<Self, String>] {
+        [\.roleName, \.stateName, \.healthText, \.appliedPosition, \.mysqlAddress, \.httpURL, \.healthProblems, \.progressText, \.lastEventID]
     }
-    private static var flags: [WritableKeyPath<Self, Bool>] {
-        [\.isDatabaseWell, \.isServing, \.takesWrites, \.hearsMaster, \.isSynchronous, \.isPaused, \.failsOver]
+    private static var flagKeyPaths: [WritableKeyPath<Self, Bool>] {
+        [\.isDatabaseHealthy, \.isServing, \.acceptsWrites, \.isInContactWithMaster, \.isSynchronous, \.isFailoverPaused, \.hasAutomaticFailover]
     }
-    private static var numbers: [WritableKeyPath<Self, Int>] { [\.id, \.epoch, \.clients, \.silentMs] }
-    private static var options: [WritableKeyPath<Self, Int?>] { [\.lagMs, \.lagBytes, \.tolerated] }
+    private static var numberKeyPaths: [WritableKeyPath<Self, Int>] { [\.id, \.epoch, \.clientCount, \.databaseUnresponsiveMs] }
+    private static var optionalNumberKeyPaths: [WritableKeyPath<Self, Int?>] { [\.lagMs, \.lagBytes, \.failuresTolerated] }
 
-    package var rows: [[String?]] {
+    package var wireRows: [[String?]] {
         [
-            Self.texts.map { self[keyPath: $0] }, Self.flags.map { String(self[keyPath: $0]) }, Self.numbers.map { String(self[keyPath: $0]) },
-            Self.options.map { self[keyPath: $0].map { String($0) } },
+            Self.textKeyPaths.map { self[keyPath: $0] }, Self.flagKeyPaths.map { String(self[keyPath: $0]) }, Self.numberKeyPaths.map { String(self[keyPath: $0]) },
+            Self.optionalNumberKeyPaths.map { self[keyPath: $0].map { String($0) } },
         ]
     }
 
     package init?(rows: [[String?]]) {
         guard rows.count >= 4 else { return nil }
-        for (member, text) in zip(Self.texts, rows[0]) { self[keyPath: member] = text ?? "" }
-        for (member, text) in zip(Self.flags, rows[1]) { self[keyPath: member] = text == "true" }
-        for (member, text) in zip(Self.numbers, rows[2]) { self[keyPath: member] = text.flatMap { Int($0) } ?? 0 }
-        for (member, text) in zip(Self.options, rows[3]) { self[keyPath: member] = text.flatMap { Int($0) } }
+        for (member, text) in zip(Self.textKeyPaths, rows[0]) { self[keyPath: member] = text ?? "" }
+        for (member, text) in zip(Self.flagKeyPaths, rows[1]) { self[keyPath: member] = text == "true" }
+        for (member, text) in zip(Self.numberKeyPaths, rows[2]) { self[keyPath: member] = text.flatMap { Int($0) } ?? 0 }
+        for (member, text) in zip(Self.optionalNumberKeyPaths, rows[3]) { self[keyPath: member] = text.flatMap { Int($0) } }
     }
 }

@@ -26,11 +26,11 @@ package enum Probe: Sendable {
     package func passes(_ node: NodeReport, lag: LagLimit? = nil, replicationState: String? = nil) -> Bool {
         let isMaster = node.isMaster && node.isServing
         // As in Patroni, a slave counts as streaming while it receives the log, even if it has not applied all of it.
-        let isStreaming = node.hearsMaster && node.state.isReplicating
+        let isStreaming = node.isInContactWithMaster && node.state.isReplicating
         let isInState = replicationState.map(MemberState.init(name:)).map { $0 == .streaming ? isStreaming : $0 == node.state } ?? true
         let isReplica = !node.isMaster && !node.isWitness && node.isServing && node.state != .applyFailed && isInState && lag?.allows(node) ?? true
         return switch self {
-        case .primary: node.takesWrites
+        case .primary: node.acceptsWrites
         case .leader: node.isMaster
         case .replica: isReplica
         case .readOnly: isMaster || isReplica
@@ -39,7 +39,7 @@ package enum Probe: Sendable {
         case .asynchronous: isReplica && !node.isSynchronous
         case .liveness: true
         case .readiness: isMaster || isReplica || node.isWitness && node.isServing
-        case .health: node.isWitness ? node.isServing : node.isDatabaseWell
+        case .health: node.isWitness ? node.isServing : node.isDatabaseHealthy
         }
     }
 }
@@ -62,17 +62,17 @@ package enum LagLimit: Equatable, Sendable {
     case bytes(Int)
     case milliseconds(Int)
 
-    private static let sizes = ["": 1, "b": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40]
-    private static let times = ["ms": 1, "s": 1000, "min": 60_000]
+    private static let bytesPerUnit = ["": 1, "b": 1, "kb": 1 << 10, "mb": 1 << 20, "gb": 1 << 30, "tb": 1 << 40]
+    private static let millisecondsPerUnit = ["ms": 1, "s": 1000, "min": 60_000]
 
     /// Parses a size or a duration, such as `1048576`, `16MB`, `500ms` or `1.5s`.
     package init?(_ text: String) {
         let digits = text.prefix { "0123456789.".contains($0) }
         let unit = text[digits.endIndex...].drop { $0 == " " }.lowercased()
-        guard let number = Double(digits), let factor = Self.sizes[unit] ?? Self.times[unit],
+        guard let number = Double(digits), let factor = Self.bytesPerUnit[unit] ?? Self.millisecondsPerUnit[unit],
             let value = Int(exactly: (number * Double(factor)).rounded())
         else { return nil }
-        self = Self.times[unit] == nil ? .bytes(value) : .milliseconds(value)
+        self = Self.millisecondsPerUnit[unit] == nil ? .bytes(value) : .milliseconds(value)
     }
 
     func allows(_ node: NodeReport) -> Bool {

@@ -4,20 +4,20 @@ package import Consensus
 /// The fault tolerance of a cluster with automatic failover, as its master sees it.
 package struct Redundancy {
     /// The nodes that were heard from recently, including the master.
-    package let present: [NodeStatus]
+    package let reachableNodes: [NodeStatus]
 
     package init(_ nodes: [NodeStatus], heardWithinMs limit: Int) {
-        present = nodes.filter { $0.state != .away && $0.lastSeenMs.map { $0 <= limit } ?? false }
+        reachableNodes = nodes.filter { $0.state != .away && $0.lastSeenMs.map { $0 <= limit } ?? false }
     }
 
     /// Returns how many more nodes may fail, in the worst case, without stopping writes. Only slaves that could become master count as spares.
     /// - Parameters:
     ///   - copies: the number of nodes that must hold a commit.
     ///   - inSync: the nodes that the witness would vote for, if there is a witness.
-    package func tolerated(in configuration: Configuration, copies: Int, inSync: [NodeID]? = nil) -> Int {
-        let voters = present.count { configuration.voters.contains($0.id) }
-        let heirs = present.count { (inSync ?? configuration.holders).contains($0.id) && $0.state.isReplicating }
+    package func failuresTolerated(in configuration: Configuration, copies: Int, inSync: [NodeID]? = nil) -> Int {
+        let voters = reachableNodes.count { configuration.voters.contains($0.id) }
+        let heirs = reachableNodes.count { (inSync ?? configuration.dataVoters).contains($0.id) && $0.state.isReplicating }
         // With a witness, a master can commit without a slave.
-        return max(0, min(voters - configuration.majority, heirs + 1 - (configuration.witness == nil ? copies : 1)))
+        return max(0, min(voters - configuration.majoritySize, heirs + 1 - (configuration.witness == nil ? copies : 1)))
     }
 }

@@ -4,7 +4,7 @@ package enum StatementGroup: Int, CaseIterable, Sendable {
     /// The statement could not be classified, or was refused before classification.
     case unknown
 
-    package var word: String {
+    package var metricLabel: String {
         switch self {
         case .read: "read"
         case .write: "write"
@@ -18,10 +18,10 @@ package enum StatementGroup: Int, CaseIterable, Sendable {
 }
 
 /// The measurements of one statement, from the start of its processing to the end of its reply.
-package struct StatementRun: Sendable {
-    package var microseconds = 0
+package struct StatementMeasurement: Sendable {
+    package var durationUs = 0
     /// The rows returned or changed.
-    package var rows = 0
+    package var rowCount = 0
     package var hasFailed = false
     /// Whether a slave forwarded the statement to the master.
     package var isForwarded = false
@@ -32,21 +32,21 @@ package struct StatementRun: Sendable {
 /// The totals of many statements.
 package struct StatementCounters: Sendable {
     package private(set) var durations = LatencyHistogram()
-    package private(set) var errors = 0
-    package private(set) var rows = 0
-    package private(set) var forwarded = 0
+    package private(set) var errorCount = 0
+    package private(set) var rowCount = 0
+    package private(set) var forwardedCount = 0
 
     package init() {}
 
-    package mutating func add(_ run: StatementRun) {
-        durations.add(microseconds: run.microseconds)
-        rows &+= run.rows
-        if run.hasFailed { errors += 1 }
-        if run.isForwarded { forwarded += 1 }
+    package mutating func add(_ run: StatementMeasurement) {
+        durations.add(microseconds: run.durationUs)
+        rowCount &+= run.rowCount
+        if run.hasFailed { errorCount += 1 }
+        if run.isForwarded { forwardedCount += 1 }
     }
 
     package mutating func add(_ other: StatementCounters) {
         durations.add(other.durations)
-        (errors, rows, forwarded) = (errors + other.errors, rows &+ other.rows, forwarded + other.forwarded)
+        (errorCount, rowCount, forwardedCount) = (errorCount + other.errorCount, rowCount &+ other.rowCount, forwardedCount + other.forwardedCount)
     }
 }

@@ -25,53 +25,53 @@ import TLS
     }
 
     /// The parameters for starting a private server.
-    package struct ServerStart: Equatable {
+    package struct StartParameters: Equatable {
         package var role: Role
         package var serverID: UInt32
-        package var rollsBack = false
+        package var rollsBackWaitingCommits = false
 
         package init(role: Role, serverID: UInt32, rollsBack: Bool = false) {
             self.role = role
             self.serverID = serverID
-            self.rollsBack = rollsBack
+            self.rollsBackWaitingCommits = rollsBack
         }
     }
 
     private static let externalRetryMs = 1000
-    private static let patienceMs = 1500
+    private static let slowConnectWarningMs = 1500
     private static let slowStartLogIntervalMs = 5000
     /// The connections reserved on a private server: up to 256 binlog readers for other nodes, the node's own connections, and those still closing.
-    private static let ownConnections = 384
+    private static let reservedConnections = 384
     /// Each client loop has one connection for lookups and one for killing statements.
-    private static let ownConnectionsOfLoop = 2
+    private static let reservedConnectionsPerLoop = 2
     /// The largest `wait_timeout` that the server accepts, in seconds. The node itself decides when to close idle connections.
     package static let waitTimeoutS = 31_536_000
 
     /// Work on the server's files that must run while the server is stopped.
-    private struct Replacement {
+    private struct FileReplacement {
         let work: @Sendable () throws -> Void
         let done: @LoopActor @Sendable ((any Error)?) -> Void
     }
 
-    private static let replacing = DispatchQueue(label: "ddbnode.database-files")
+    private static let fileReplacementQueue = DispatchQueue(label: "ddbnode.database-files")
 
     private let loop: EventLoop
     private let settings: DatabaseSettings
-    private let event: @LoopActor (Event) -> Void
+    private let onEvent: @LoopActor (Event) -> Void
     private var server: PrivateServer?
-    private var watch: MariaDBConnection?
-    private var opening: ConnectAttempt?
+    private var livenessConnection: MariaDBConnection?
+    private var connectAttempt: ConnectAttempt?
     private var isStopped = false
     /// The process ID of a server that does not accept connections yet.
     private var startingPID: Int32?
-    package private(set) var crashes = 0
+    package private(set) var crashCount = 0
     /// Whether the private server's last start followed an unclean shutdown.
     package private(set) var startedAfterCrash = false
     /// mariadbd removes this file when it shuts down cleanly.
     private let pidFile: String
-    private let remake: (@LoopActor (DatabaseServer, ServerStart) -> PrivateServer)?
-    private var serverStart: ServerStart?
-    private var replacement: Replacement?
+    private let serverFactory: (@LoopActor (DatabaseServer, StartParameters) -> PrivateServer)?
+    private var startParameters: StartParameters?
+    private var pendingReplacement: FileReplacement?
     private let administratorAccount: DatabaseAccount
     private let clientAccount: DatabaseAccount
     private let grantingAccount: DatabaseAccount
@@ -79,16 +79,16 @@ import TLS
     package private(set) var endpoint: DatabaseEndpoint?
     /// The `max_connections` that the private server was started with.
     package private(set) var connectionsMax = 0
-    private var madeAccounts: [ServerAccount] = []
+    private var createdAccounts: [ServerAccount] = []
     private let log: NodeLog
 
     package init(
         _ loop: EventLoop, _ settings: NodeSettings, directory: String, log: NodeLog,
         event: @escaping @LoopActor (Event) -> Void
-    ) throws(Digests.NoRandomness) {
+    ) throws(Digests.RandomSourceError) {
         self.loop = loop
         self.settings = settings.database
-        self.event = event
+        self.onEvent = event
         self.log = log
         pidFile = directory + "/mariadb/mariadb.pid"
         tls = try? DatabaseTLS(isTrustedByServer: settings.database.mode == .private)
@@ -105,66 +105,66 @@ import TLS
             grantingAccount = administratorAccount
         }
         guard settings.database.mode == .private else {
-            remake = nil
+            serverFactory = nil
             return
         }
-        remake = { $0.makeServer(settings, directory, $1) }
+        serverFactory = { $0.makeServer(settings, directory, $1) }
     }
 
-    private func makeServer(_ settings: NodeSettings, _ directory: String, _ start: ServerStart) -> PrivateServer {
+    private func makeServer(_ settings: NodeSettings, _ directory: String, _ start: StartParameters) -> PrivateServer {
         var options = PrivateServerOptions(directory: directory, serverID: start.serverID, role: start.role)
-        options.rollsBack = start.rollsBack
-        options.program = settings.database.program
-        options.installProgram = settings.database.installProgram
-        options.extra = settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
+        options.rollsBackWaitingCommits = start.rollsBackWaitingCommits
+        options.program = settings.database.serverProgramPath
+        options.installProgram = settings.database.installProgramPath
+        options.operatorSettings = settings.database.options.map { ServerSetting(name: $0.name, value: $0.value) }
         // This option comes after the operator's options, so that it overrides them.
-        options.extra.append(ServerSetting(name: "init-slave", value: SessionVariables.forAppliers))
-        let loops = settings.clientLoops(cores: Int(ddb_core_count()))
-        options.connectionsMax = settings.pool.connectionsMax + Self.ownConnections + Self.ownConnectionsOfLoop * loops
+        options.operatorSettings.append(ServerSetting(name: "init-slave", value: SessionVariables.applierSetupSQL))
+        let loops = settings.clientLoopCount(cores: Int(ddb_core_count()))
+        options.connectionsMax = settings.pool.connectionsMax + Self.reservedConnections + Self.reservedConnectionsPerLoop * loops
         connectionsMax = options.connectionsMax
-        options.accounts = accounts(files: settings.session.files)
-        options.encryption = tls.map {
-            (String(decoding: $0.server.key + $0.server.certificates, as: UTF8.self), String(decoding: $0.authorities, as: UTF8.self))
+        options.accounts = accounts(files: settings.session.allowsFileAccess)
+        options.tlsCredentials = tls.map {
+            (String(decoding: $0.serverIdentity.key + $0.serverIdentity.certificates, as: UTF8.self), String(decoding: $0.caCertificates, as: UTF8.self))
         }
-        madeAccounts = options.accounts
+        createdAccounts = options.accounts
         return PrivateServer(options: options) { [weak self] event in
-            LoopActor.post { self?.heard(event) }
+            LoopActor.post { self?.handleServerEvent(event) }
         }
     }
 
     /// Returns the statements that restore the node's accounts to their state at the server's start. See `AccountScript`.
-    func accountStatements(replacing: Bool) -> [String] { (try? AccountScript.statements(for: madeAccounts, replacing: replacing)) ?? [] }
+    func accountStatements(replacing: Bool) -> [String] { (try? AccountScript.statements(for: createdAccounts, replacing: replacing)) ?? [] }
 
     private func accounts(files: Bool) -> [ServerAccount] {
         NodeAccounts.all(administrator: administratorAccount, client: clientAccount, granting: grantingAccount, files: files)
     }
 
-    package func start(_ how: ServerStart) {
-        serverStart = how
+    package func start(_ how: StartParameters) {
+        startParameters = how
         switch settings.mode {
-        case .private: if server == nil, replacement == nil { startServer() }
-        case .external: if watch == nil { connectExternal() }
+        case .private: if server == nil, pendingReplacement == nil { startServer() }
+        case .external: if livenessConnection == nil { connectExternal() }
         }
     }
 
     private func startServer() {
-        guard !isStopped, let serverStart else { return }
+        guard !isStopped, let startParameters else { return }
         startedAfterCrash = access(pidFile, F_OK) == 0
-        server = remake?(self, serverStart)
+        server = serverFactory?(self, startParameters)
         server?.start()
     }
 
     /// Stops the private server until the next `start`, and then reports `halted`. `killing` stops it immediately, so that no commit that
     /// waits for a quorum can complete.
     package func halt(killing: Bool) {
-        serverStart = nil
-        guard let server else { return event(.halted) }
+        startParameters = nil
+        guard let server else { return onEvent(.halted) }
         endpoint = nil
         server.stop(killing: killing)
     }
 
     /// Disables the automatic restart of the running server. See `PrivateServer.disableRestart()`.
-    package func neverRestart() { server?.neverRestart() }
+    package func disableRestart() { server?.disableRestart() }
 
     /// Whether the server accepts PROXY headers, and so matches accounts by the client's address. Otherwise it sees the node's address.
     package private(set) lazy var acceptsProxyHeaders = settings.mode == .private
@@ -172,12 +172,12 @@ import TLS
     /// - Parameter networks: an external server's `proxy_protocol_networks`, in which `localhost` means its Unix socket.
     package func setProxyNetworks(_ networks: String) {
         let listed = networks.split { $0 == "," || $0 == " " }
-        let names: Set<Substring> = settings.socket != nil ? ["*", "localhost"] : settings.host == "127.0.0.1" ? ["*", "127.0.0.1"] : ["*"]
+        let names: Set<Substring> = settings.socketPath != nil ? ["*", "localhost"] : settings.host == "127.0.0.1" ? ["*", "127.0.0.1"] : ["*"]
         acceptsProxyHeaders = listed.contains(where: names.contains)
     }
 
     /// Creates the TLS transport for accounts that require TLS.
-    private var secure: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)? {
+    private var tlsTransportFactory: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)? {
         guard let tls else { return nil }
         return { (client: NegotiatedTLS) throws(TransportError) -> any Transport in try tls.transport(like: client) }
     }
@@ -185,7 +185,7 @@ import TLS
     // MARK: Targets
 
     /// The node's own statements must not depend on the session defaults that an operator chose for applications.
-    private static let administratorSetup = """
+    private static let administratorSetupSQL = """
         SET NAMES utf8mb4 COLLATE utf8mb4_general_ci, SESSION sql_mode='', max_statement_time=0, autocommit=1, wait_timeout=\(waitTimeoutS), \
         completion_type=NO_CHAIN, sql_select_limit=\(UInt64.max), max_join_size=\(UInt64.max), sql_big_selects=1, sql_safe_updates=0, \
         group_concat_max_len=\(1 << 28), max_session_mem_used=\(Int64.max), idle_transaction_timeout=0, idle_readonly_transaction_timeout=0, \
@@ -193,20 +193,20 @@ import TLS
         """
 
     /// The target of the node's own connections.
-    package var administrator: DatabaseTarget? {
+    package var administratorTarget: DatabaseTarget? {
         endpoint.map {
             DatabaseTarget(
                 endpoint: $0, account: administratorAccount,
-                setup: [Self.administratorSetup])
+                setup: [Self.administratorSetupSQL])
         }
     }
 
     /// Returns the target of clients' connections. The `setup` statements initialize each session.
-    package func client(setup: [String], multiStatements: Bool) -> DatabaseTarget? {
+    package func clientTarget(setup: [String], multiStatements: Bool) -> DatabaseTarget? {
         endpoint.map {
             var target = DatabaseTarget(endpoint: $0, account: clientAccount, setup: setup, multiStatements: multiStatements)
             target.acceptsProxyHeader = acceptsProxyHeaders
-            target.secure = secure
+            target.tlsTransportFactory = tlsTransportFactory
             return target
         }
     }
@@ -217,7 +217,7 @@ import TLS
 
     // MARK: Private
 
-    private func heard(_ event: ServerEvent) {
+    private func handleServerEvent(_ event: ServerEvent) {
         switch event {
         case .creating: log.notice("creating the database")
         case .orphanStopped(let pid): log.warning("a database left behind by an earlier run was stopped", ["pid": "\(pid)"])
@@ -228,7 +228,7 @@ import TLS
             startingPID = nil
             endpoint = .socket(server.socket)
             log.info("database ready", ["pid": "\(server.pid)", "version": server.version])
-            self.event(.up(version: server.version))
+            self.onEvent(.up(version: server.version))
         case .exited(let exit):
             (endpoint, startingPID) = (nil, nil)
             log.error(
@@ -237,19 +237,19 @@ import TLS
                     "how": exit.explanation, "restart_ms": exit.restartInMs.map { "\($0)" } ?? "-", "failures": "\(exit.failuresInARow)",
                     "log": exit.lastLogLines.suffix(3).joined(separator: " | "),
                 ])
-            crashes += 1
+            crashCount += 1
             startedAfterCrash = true
             // The server's log lines are left out, because they may contain SQL.
-            AuditLog.node.add("database died", [("how", exit.explanation)])
-            self.event(.down("it \(exit.explanation)" + (exit.restartInMs == nil ? "" : "; it is started again")))
+            AuditLog.shared.addEvent("database died", [("how", exit.explanation)])
+            self.onEvent(.down("it \(exit.explanation)" + (exit.restartInMs == nil ? "" : "; it is started again")))
         case .failed(let problem):
             (endpoint, startingPID) = (nil, nil)
-            self.event(.failed(problem.description))
+            self.onEvent(.failed(problem.description))
         case .stopped:
             (endpoint, startingPID) = (nil, nil)
             server = nil
-            if isStopped { return self.event(.stopped) }
-            if let replacement { replace(replacement) } else { self.event(.halted) }
+            if isStopped { return self.onEvent(.stopped) }
+            if let pendingReplacement { runReplacement(pendingReplacement) } else { self.onEvent(.halted) }
         }
     }
 
@@ -268,29 +268,29 @@ import TLS
     /// Stops the private server, runs `work` on a queue where it may block, and starts the server again. `done` receives any error from
     /// `work`.
     package func replaceFiles(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {
-        guard !isStopped, replacement == nil else { return }
-        let new = Replacement(work: work, done: done)
-        replacement = new
+        guard !isStopped, pendingReplacement == nil else { return }
+        let new = FileReplacement(work: work, done: done)
+        pendingReplacement = new
         endpoint = nil
-        event(.down("its files are being replaced"))
-        if let server { server.stop() } else { replace(new) }
+        onEvent(.down("its files are being replaced"))
+        if let server { server.stop() } else { runReplacement(new) }
     }
 
-    private func replace(_ replacement: Replacement) {
+    private func runReplacement(_ replacement: FileReplacement) {
         // Release the old server before the next one takes its lock.
         server = nil
-        Self.replacing.async {
+        Self.fileReplacementQueue.async {
             var problem: (any Error)?
             do { try replacement.work() } catch { problem = error }
             let found = problem
-            LoopActor.post { [weak self] in self?.replaced(found) }
+            LoopActor.post { [weak self] in self?.finishReplacement(found) }
         }
     }
 
-    private func replaced(_ problem: (any Error)?) {
-        let done = replacement?.done
-        replacement = nil
-        if isStopped { return event(.stopped) }
+    private func finishReplacement(_ problem: (any Error)?) {
+        let done = pendingReplacement?.done
+        pendingReplacement = nil
+        if isStopped { return onEvent(.stopped) }
         startServer()
         done?(problem)
     }
@@ -300,43 +300,43 @@ import TLS
     private func connectExternal() {
         guard !isStopped else { return }
         let endpoint: DatabaseEndpoint =
-            if let socket = settings.socket { .socket(socket) } else {
+            if let socket = settings.socketPath { .socket(socket) } else {
                 .tcp(host: settings.host ?? "127.0.0.1", port: UInt16(clamping: settings.port))
             }
         let setup = ["SET SESSION wait_timeout=\(Self.waitTimeoutS)"]
         let target = DatabaseTarget(endpoint: endpoint, account: administratorAccount, setup: setup)
-        let patience = loop.after(milliseconds: Self.patienceMs) { [log] in
+        let patience = loop.after(milliseconds: Self.slowConnectWarningMs) { [log] in
             log.warning("no answer yet from the database", ["database": "\(endpoint)"])
         }
-        opening = MariaDBConnection.open(loop, target, for: self) { this, result in
+        connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in
             this.loop.cancel(patience)
-            this.opening = nil
+            this.connectAttempt = nil
             switch result {
             case .success(let connection):
-                this.watch = connection
+                this.livenessConnection = connection
                 this.endpoint = endpoint
-                connection.lostWhileIdle = { [weak this] in this?.lostExternal("it closed the connection") }
-                this.event(.up(version: connection.serverVersion))
+                connection.onLostWhileIdle = { [weak this] in this?.handleExternalDisconnect("it closed the connection") }
+                this.onEvent(.up(version: connection.serverVersion))
             case .failure(let error) where error.number == 1045 || error.number == 1698 || error.number == 1130:
-                this.event(.failed("the database at \(endpoint) refuses the node's account: \(error)"))
-            case .failure(let error): this.lostExternal("\(endpoint): \(error)")
+                this.onEvent(.failed("the database at \(endpoint) refuses the node's account: \(error)"))
+            case .failure(let error): this.handleExternalDisconnect("\(endpoint): \(error)")
             }
         }
     }
 
     /// Closes the connection to the external server and reconnects.
     package func reconnect(_ why: String) {
-        guard !isStopped, watch != nil else { return }
-        watch?.lostWhileIdle = nil
-        lostExternal(why)
+        guard !isStopped, livenessConnection != nil else { return }
+        livenessConnection?.onLostWhileIdle = nil
+        handleExternalDisconnect(why)
     }
 
-    private func lostExternal(_ why: String) {
-        watch?.close()
-        watch = nil
+    private func handleExternalDisconnect(_ why: String) {
+        livenessConnection?.close()
+        livenessConnection = nil
         endpoint = nil
         log.warning("no connection to the database; trying again", ["why": why])
-        event(.down(why))
+        onEvent(.down(why))
         loop.after(milliseconds: Self.externalRetryMs) { [weak self] in self?.connectExternal() }
     }
 
@@ -345,10 +345,10 @@ import TLS
     /// Stops the server for good, and then reports `stopped`. `killing` has the same meaning as in `halt`.
     package func stop(killing: Bool = false) {
         isStopped = true
-        opening?.cancel()
-        watch?.close()
-        watch = nil
+        connectAttempt?.cancel()
+        livenessConnection?.close()
+        livenessConnection = nil
         // During a replacement, `stopped` is reported when the work is done.
-        if let server { server.stop(killing: killing) } else if replacement == nil { event(.stopped) }
+        if let server { server.stop(killing: killing) } else if pendingReplacement == nil { onEvent(.stopped) }
     }
 }

@@ -5,7 +5,7 @@ package import NodeConfig
 
 /// This node's MariaDB server, and the node's own connections to it. All administration SQL is in this module, behind typed operations.
 @LoopActor package final class LocalDatabase {
-    package typealias Done<Value> = @LoopActor (Result<Value, DatabaseError>) -> Void
+    package typealias ResultHandler<Value> = @LoopActor (Result<Value, DatabaseError>) -> Void
 
     /// Nil on a witness, and before the node has a role.
     package var server: DatabaseServer?
@@ -13,43 +13,43 @@ package import NodeConfig
     /// The connection for administration statements, some of which are slow.
     package let control: ControlConnection
     /// The connection that polls the applied position. Clients wait for its results, so no slow statement may use it.
-    package let positions: ControlConnection
+    package let positionConnection: ControlConnection
     package let probe: DatabaseProbe
-    package let applied = AppliedPosition()
+    package let appliedPosition = AppliedPosition()
     let loop: EventLoop
-    private let directory: String
+    private let dataDirectory: String
 
     package init(_ loop: EventLoop, _ settings: NodeSettings, directory: String) {
-        (self.loop, self.directory, isPrivate) = (loop, directory, settings.database.mode == .private)
-        (control, positions) = (ControlConnection(loop), ControlConnection(loop))
-        probe = DatabaseProbe(loop, paths: [directory, directory + "/mariadb"], silentAfterMs: settings.failover.silentDatabaseMs)
+        (self.loop, self.dataDirectory, isPrivate) = (loop, directory, settings.database.mode == .private)
+        (control, positionConnection) = (ControlConnection(loop), ControlConnection(loop))
+        probe = DatabaseProbe(loop, paths: [directory, directory + "/mariadb"], silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
     }
 
     package var isUp: Bool { server?.endpoint != nil }
     /// The target of the node's own connections. Nil while the server is down.
-    package var administrator: DatabaseTarget? { server?.administrator }
+    package var administratorTarget: DatabaseTarget? { server?.administratorTarget }
 
     package var binlog: BinlogAdmin { BinlogAdmin(control: control) }
     package var replica: ReplicaAdmin { ReplicaAdmin(control: control) }
     package var contents: ContentsAdmin { ContentsAdmin(control: control) }
     package var accounts: AccountAdmin { AccountAdmin(control: control) }
-    package var logOrigin: LogOrigin { LogOrigin(control, directory: directory, isPrivate: isPrivate) }
+    package var logOrigin: LogOrigin { LogOrigin(control, directory: dataDirectory, isPrivate: isPrivate) }
 
     // MARK: Reading
 
-    package func readPositions(_ done: @escaping Done<DatabasePositions>) {
+    package func readPositions(_ done: @escaping ResultHandler<DatabasePositions>) {
         let sql = "SELECT @@GLOBAL.gtid_binlog_pos AS binlog, @@GLOBAL.gtid_slave_pos AS slave, @@GLOBAL.gtid_binlog_state AS state"
         control.query(sql) { done($0.map(DatabasePositions.init)) }
     }
 
-    package func readSupport(_ done: @escaping Done<ServerSupport>) {
-        control.query(ServerSupport.query) { done($0.map { ServerSupport(rows: $0.rows) }) }
+    package func readServerSupport(_ done: @escaping ResultHandler<ServerSupport>) {
+        control.query(ServerSupport.variablesQuery) { done($0.map { ServerSupport(rows: $0.rows) }) }
     }
 
     /// Finds out whether an external server accepts PROXY headers from the node.
     package func detectProxyProtocol(_ done: @escaping @LoopActor () -> Void) {
         control.query("SELECT @@GLOBAL.proxy_protocol_networks") { [self] result in
-            if case .success(let found) = result { server?.setProxyNetworks(found.first ?? "") }
+            if case .success(let found) = result { server?.setProxyNetworks(found.firstField ?? "") }
             done()
         }
     }
@@ -57,20 +57,20 @@ package import NodeConfig
     /// The result of one check of a running server.
     package struct Inspection {
         /// The settings that differ from the required ones, each with its value.
-        package let unmet: [(setting: RequiredSettings.Setting, found: String?)]
+        package let unmetSettings: [(setting: RequiredSettings.Setting, found: String?)]
         /// The number of connections that the server has refused because of `max_connections`.
         package let refusedConnections: Int
         /// The value of `gtid_binlog_state`.
         package let binlogState: String
     }
 
-    package func inspect(_ required: RequiredSettings, _ done: @escaping Done<Inspection>) {
+    package func inspect(_ required: RequiredSettings, _ done: @escaping ResultHandler<Inspection>) {
         let refusals = "(SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'CONNECTION_ERRORS_MAX_CONNECTIONS')"
-        control.query("SELECT \(required.columns(.watch)), \(refusals) AS refusals, @@GLOBAL.gtid_binlog_state AS written") { result in
+        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, @@GLOBAL.gtid_binlog_state AS written") { result in
             done(
                 result.map { found in
                     Inspection(
-                        unmet: required.unmet(.watch) { found[$0] }.map { ($0, found[$0.variable]) },
+                        unmetSettings: required.unmetSettings(.correctedAtRuntime) { found[$0] }.map { ($0, found[$0.variable]) },
                         refusedConnections: found["refusals"].flatMap { Int($0) } ?? 0, binlogState: found["written"] ?? "")
                 })
         }
@@ -78,31 +78,31 @@ package import NodeConfig
 
     // MARK: Roles
 
-    package func correct(_ setting: RequiredSettings.Setting, done: @escaping Done<Void>) { control.queries([setting.statement], done: done) }
+    package func correctSetting(_ setting: RequiredSettings.Setting, done: @escaping ResultHandler<Void>) { control.runInOrder([setting.setGlobalSQL], done: done) }
 
     /// Configures a server as the master. The server must have been started for a master, or have served as one before.
-    package func configureAsMaster(serverID: UInt32, done: @escaping Done<Void>) {
+    package func configureAsMaster(serverID: UInt32, done: @escaping ResultHandler<Void>) {
         // A private server may have been started with a slave's settings.
-        let durability = isPrivate ? RequiredSettings.durability(isMaster: true).map(\.statement) : []
-        control.queries(["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(serverID)"] + durability, done: done)
+        let durability = isPrivate ? RequiredSettings.durabilitySettings(isMaster: true).map(\.setGlobalSQL) : []
+        control.runInOrder(["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(serverID)"] + durability, done: done)
     }
 
-    package func configureAsSlave(serverID: UInt32, done: @escaping Done<Void>) {
+    package func configureAsSlave(serverID: UInt32, done: @escaping ResultHandler<Void>) {
         // Semi-sync was enabled only so that crash recovery would roll back waiting commits. Replication from the journal must not use it.
         let semiSync = isPrivate ? ["SET GLOBAL rpl_semi_sync_slave_enabled=OFF"] : []
-        control.queries(["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(serverID)"] + semiSync, done: done)
+        control.runInOrder(["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(serverID)"] + semiSync, done: done)
     }
 
     /// - Parameter endsRootSessions: kills root's sessions on a private server. They would otherwise keep logging under the old server ID.
-    package func setServerID(_ id: UInt32, endsRootSessions: Bool = false, done: @escaping Done<Void>) {
-        control.queries(["SET GLOBAL server_id=\(id)"] + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root"] : []), done: done)
+    package func setServerID(_ id: UInt32, endsRootSessions: Bool = false, done: @escaping ResultHandler<Void>) {
+        control.runInOrder(["SET GLOBAL server_id=\(id)"] + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root"] : []), done: done)
     }
 
-    package func enableWrites(done: @escaping Done<Void>) { control.queries(["SET GLOBAL read_only=0"], done: done) }
+    package func enableWrites(done: @escaping ResultHandler<Void>) { control.runInOrder(["SET GLOBAL read_only=0"], done: done) }
 
     /// Sets whether commits wait for the node's acknowledgement.
-    package func setSemiSync(_ isEnabled: Bool, done: @escaping Done<Void> = { _ in }) {
-        control.queries(RequiredSettings.semiSync(isEnabled: isEnabled).map(\.statement), done: done)
+    package func setSemiSync(_ isEnabled: Bool, done: @escaping ResultHandler<Void> = { _ in }) {
+        control.runInOrder(RequiredSettings.semiSyncSettings(isEnabled: isEnabled).map(\.setGlobalSQL), done: done)
     }
 
     package func kill(connection id: UInt) { control.query("KILL CONNECTION \(id)") { _ in } }
@@ -110,9 +110,9 @@ package import NodeConfig
 
 /// The GTID positions of a server.
 package struct DatabasePositions {
-    package let binlog: Position
+    package let binlogEnd: Position
     /// The last transaction that the server applied as a replica.
-    package let slave: Position
+    package let appliedAsReplica: Position
     /// The last logged transaction of every server that ever wrote to the log.
     package let lastByWriter: [GTID]
     /// Whether the server has logged anything, and whether it has applied anything as a replica, in any replication domain.
@@ -120,7 +120,7 @@ package struct DatabasePositions {
 
     fileprivate init(_ found: SmallResult) {
         let (logged, replicated) = (found["binlog"] ?? "", found["slave"] ?? "")
-        (binlog, slave) = (Position(list: logged) ?? .start, Position(list: replicated) ?? .start)
+        (binlogEnd, appliedAsReplica) = (Position(list: logged) ?? .start, Position(list: replicated) ?? .start)
         (hasLogged, hasReplicated) = (!logged.isEmpty, !replicated.isEmpty)
         lastByWriter = (found["state"] ?? "").split(separator: ",").compactMap { GTID($0) }
     }

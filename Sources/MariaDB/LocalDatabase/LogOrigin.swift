@@ -16,28 +16,28 @@ package import MariaDBConnector
         case tables
     }
 
-    private static let foreign = "NOT IN ('mysql','information_schema','performance_schema','sys','ddbnode')"
+    private static let notSystemSchemaSQL = "NOT IN ('mysql','information_schema','performance_schema','sys','ddbnode')"
 
     private let control: ControlConnection
     private let isPrivate: Bool
     /// For a private database, the record is stored among the database's files, so that replacing those files removes it.
-    private let path: String
+    private let recordPath: String
 
     init(_ control: ControlConnection, directory: String, isPrivate: Bool) {
         (self.control, self.isPrivate) = (control, isPrivate)
-        path = directory + (isPrivate ? "/mariadb/ddbnode.log-origin" : "/external.log-origin")
+        recordPath = directory + (isPrivate ? "/mariadb/ddbnode.log-origin" : "/external.log-origin")
     }
 
-    package var isComplete: Bool { (try? TextFile.read(path)) == "empty\n" }
+    package var logCoversAllData: Bool { (try? TextFile.read(recordPath)) == "empty\n" }
 
     /// Durably records whether the database was empty before its first logged transaction.
     package func record(_ contents: Contents) throws {
-        if isComplete != (contents == .nothing) { try TextFile.replace(path, with: contents == .nothing ? "empty\n" : "base\n") }
+        if logCoversAllData != (contents == .nothing) { try TextFile.replace(recordPath, with: contents == .nothing ? "empty\n" : "base\n") }
     }
 
     /// Examines a database that has logged nothing yet.
-    package func examine(_ done: @escaping @LoopActor (Result<Contents, DatabaseError>) -> Void) {
-        var settings = ["information_schema.SCHEMATA WHERE SCHEMA_NAME \(Self.foreign)"]
+    package func examineContents(_ done: @escaping @LoopActor (Result<Contents, DatabaseError>) -> Void) {
+        var settings = ["information_schema.SCHEMATA WHERE SCHEMA_NAME \(Self.notSystemSchemaSQL)"]
         // A snapshot of an external server leaves the mysql database out.
         if isPrivate {
             settings += [
@@ -45,7 +45,7 @@ package import MariaDBConnector
                 "mysql.time_zone", "mysql.plugin", "mysql.func", "mysql.servers",
             ]
         }
-        let hasTables = "EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA \(Self.foreign))"
+        let hasTables = "EXISTS (SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA \(Self.notSystemSchemaSQL))"
         let hasSettings = settings.map { "EXISTS (SELECT 1 FROM \($0))" }.joined(separator: " OR ")
         control.query("SELECT \(hasTables) AS has_tables, \(hasSettings) AS has_settings") { result in
             done(result.map { $0["has_tables"] == "1" ? .tables : $0["has_settings"] == "1" ? .settings : .nothing })
@@ -54,9 +54,9 @@ package import MariaDBConnector
 
     /// Logs one transaction that changes no data, so that the data from before the binlog began has a position in this cluster.
     /// A snapshot needs that position, and elections compare logs by it.
-    package func markBase(serverID: UInt32, _ done: @escaping @LoopActor (Result<Void, DatabaseError>) -> Void) {
+    package func logBaseTransaction(serverID: UInt32, _ done: @escaping @LoopActor (Result<Void, DatabaseError>) -> Void) {
         // An adopted database may have been a replica, and its old position would be mistaken for one in this cluster's log.
         let forgetSource = isPrivate ? ["RESET SLAVE ALL", "SET GLOBAL gtid_slave_pos=@@GLOBAL.gtid_binlog_pos"] : []
-        control.queries(["SET GLOBAL server_id=\(serverID)", "FLUSH HOSTS"] + forgetSource, done: done)
+        control.runInOrder(["SET GLOBAL server_id=\(serverID)", "FLUSH HOSTS"] + forgetSource, done: done)
     }
 }

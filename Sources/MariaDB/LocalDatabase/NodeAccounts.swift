@@ -9,8 +9,8 @@ enum NodeAccounts {
         [
             ServerAccount(
                 name: administrator.user, password: administrator.password, privileges: ["ALL PRIVILEGES ON *.*", "GRANT OPTION ON *.*"]),
-            ServerAccount(name: client.user, password: client.password, privileges: clients + (files ? ["FILE ON *.*"] : [])),
-            ServerAccount(name: granting.user, password: granting.password, privileges: granted),
+            ServerAccount(name: client.user, password: client.password, privileges: clientPrivileges + (files ? ["FILE ON *.*"] : [])),
+            ServerAccount(name: granting.user, password: granting.password, privileges: grantingPrivileges),
         ]
     }
 
@@ -18,24 +18,24 @@ enum NodeAccounts {
     ///
     /// These are withheld: RELOAD, which allows RESET MASTER; SET USER, which lets a routine run as any account; CREATE USER; GRANT OPTION;
     /// CONNECTION ADMIN, which is not needed to kill the same account's connections; and writes to `mysql`, which could grant any privilege.
-    private static let clients = [
+    private static let clientPrivileges = [
         "PROCESS, SHOW DATABASES, BINLOG MONITOR, SLAVE MONITOR, REPLICATION SLAVE ON *.*",
         """
         SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, REFERENCES, INDEX, ALTER, CREATE TEMPORARY TABLES, LOCK TABLES, EXECUTE, CREATE VIEW, SHOW VIEW, \
-        CREATE ROUTINE, ALTER ROUTINE, EVENT, TRIGGER, DELETE HISTORY\(showCreateRoutine) ON `%`.*
+        CREATE ROUTINE, ALTER ROUTINE, EVENT, TRIGGER, DELETE HISTORY\(showCreateRoutineSQL) ON `%`.*
         """,
         "SELECT, SHOW VIEW, EXECUTE ON mysql.*", "SELECT ON ddbnode.*",
     ]
 
     /// From MariaDB 11.3 on, `GRANT ALL` on a database includes this privilege.
-    private static let showCreateRoutine = " /*M!110301 , SHOW CREATE ROUTINE */"
+    private static let showCreateRoutineSQL = " /*M!110301 , SHOW CREATE ROUTINE */"
 
     /// The privileges for account management statements, which limit what clients can grant.
-    private static let granted = [
+    private static let grantingPrivileges = [
         """
         SELECT, INSERT, UPDATE, DELETE, CREATE, DROP, RELOAD, PROCESS, REFERENCES, INDEX, ALTER, SHOW DATABASES, CREATE TEMPORARY TABLES, LOCK TABLES, \
         EXECUTE, CREATE VIEW, SHOW VIEW, CREATE ROUTINE, ALTER ROUTINE, CREATE USER, EVENT, TRIGGER, DELETE HISTORY, BINLOG MONITOR, SLAVE MONITOR, \
-        SET USER, CONNECTION ADMIN, GRANT OPTION\(showCreateRoutine) ON *.*
+        SET USER, CONNECTION ADMIN, GRANT OPTION\(showCreateRoutineSQL) ON *.*
         """
     ]
 }

@@ -28,7 +28,7 @@ extension MariaDBConnection {
     /// Transfers the channel to another handler, such as a binlog reader. This connection can run no statements afterwards.
     func handOver(to handler: any ChannelHandler) -> Channel {
         precondition(isIdle, "a connection is handed over between statements")
-        channel.handOver(to: handler)
+        channel.replaceHandler(to: handler)
         return channel
     }
 }
@@ -57,7 +57,7 @@ package final class ConnectAttempt {
     fileprivate func start() {
         // The timer and the callbacks retain this object.
         timer = loop.after(milliseconds: target.connectTimeoutMs) { self.timedOut() }
-        if relay != nil || target.account.passwordHash != nil { return logInByPackets() }
+        if relay != nil || target.account.passwordHash != nil { return startPacketLogin() }
         switch target.endpoint {
         case .socket: logIn([target.endpoint])
         case .tcp(let host, let port):
@@ -80,40 +80,40 @@ package final class ConnectAttempt {
             switch result {
             case .failure(let error):
                 // Try the next address only if this one was unreachable, not if the server refused the login.
-                if error.number == DatabaseError.cannotConnect, endpoints.count > 1 { return self.logIn(endpoints.dropFirst()) }
+                if error.number == DatabaseError.cannotConnectCode, endpoints.count > 1 { return self.logIn(endpoints.dropFirst()) }
                 self.finish(.failure(error))
-            case .success(let login): self.loggedIn(login)
+            case .success(let login): self.makeConnection(login)
             }
         }
         guard let login else { return finish(.failure(.outOfMemory)) }
         login.start()
     }
 
-    private func logInByPackets() {
+    private func startPacketLogin() {
         let login = PacketLogin(loop, target, relay) { result in
             switch result {
             case .failure(let error): self.finish(.failure(error))
-            case .success(let login): self.loggedIn(login)
+            case .success(let login): self.makeConnection(login)
             }
         }
         packetLogin = login
         login.start()
     }
 
-    private func loggedIn(_ login: AuthenticatedSocket) {
+    private func makeConnection(_ login: AuthenticatedSocket) {
         do throws(SystemError) {
             let connection = try MariaDBConnection(loop, target, login)
-            connection.relayed = relay == nil ? nil : packetLogin?.shown
+            connection.relayedExchange = relay == nil ? nil : packetLogin?.relayedExchange
             packetLogin = nil
             self.connection = connection
-            setUp(connection, target.fullSetup)
+            runSetupStatements(connection, target.allSetupStatements)
         } catch {
-            finish(.failure(.notWatched(error.description)))
+            finish(.failure(.socketWatchFailed(error.description)))
         }
     }
 
     /// Pipelines the statements and reports the first failure.
-    private func setUp(_ connection: MariaDBConnection, _ statements: [String]) {
+    private func runSetupStatements(_ connection: MariaDBConnection, _ statements: [String]) {
         guard let last = statements.indices.last else { return finish(.success(connection)) }
         for (index, statement) in statements.enumerated() {
             connection.query(statement) { result in

@@ -8,44 +8,44 @@ package final class ControlConnection {
         let done: (Result<SmallResult, DatabaseError>) -> Void
     }
 
-    private static let requestsMax = 1000
-    private static let overloaded = DatabaseError(
+    private static let queuedRequestsMax = 1000
+    private static let queueFullError = DatabaseError(
         number: 1040, state: "08004", message: Array("too many internal statements are queued for the node's database".utf8))
 
     private let loop: EventLoop
     private var target: DatabaseTarget?
     private var connection: MariaDBConnection?
     private var requests: Deque<Request> = []
-    private var busy = false
+    private var isRunningRequest = false
     /// Other control connections that receive every change of target from this one.
-    package var besides: [ControlConnection] = []
-    private var opening: ConnectAttempt?
+    package var linkedConnections: [ControlConnection] = []
+    private var connectAttempt: ConnectAttempt?
 
     package init(_ loop: EventLoop) { self.loop = loop }
 
     /// Switches to a new target and fails the requests queued for the previous one.
-    package func use(_ target: DatabaseTarget?) {
+    package func setTarget(_ target: DatabaseTarget?) {
         self.target = target
-        opening?.cancel()
-        opening = nil
+        connectAttempt?.cancel()
+        connectAttempt = nil
         connection?.close()
         connection = nil
-        busy = false
+        isRunningRequest = false
         let waiting = requests
         requests = []
         for request in waiting { request.done(.failure(.closed)) }
-        for other in besides { other.use(target) }
+        for other in linkedConnections { other.setTarget(target) }
     }
 
     /// Queues `sql` behind the earlier requests. Fails immediately while the database is down.
     package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         guard target != nil else { return done(.failure(.closed)) }
-        guard requests.count < Self.requestsMax else { return done(.failure(Self.overloaded)) }
+        guard requests.count < Self.queuedRequestsMax else { return done(.failure(Self.queueFullError)) }
         requests.append(Request(sql: sql, done: done))
-        next()
+        runNextRequest()
     }
 
-    package func queries(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) { run(statements[...], done) }
+    package func runInOrder(_ statements: [String], done: @escaping (Result<Void, DatabaseError>) -> Void) { run(statements[...], done) }
 
     private func run(_ statements: ArraySlice<String>, _ done: @escaping (Result<Void, DatabaseError>) -> Void) {
         guard let first = statements.first else { return done(.success(())) }
@@ -57,13 +57,13 @@ package final class ControlConnection {
         }
     }
 
-    private func next() {
-        guard !busy, let request = requests.first else { return }
-        busy = true
+    private func runNextRequest() {
+        guard !isRunningRequest, let request = requests.first else { return }
+        isRunningRequest = true
         if let connection, connection.isOpen { return run(request, on: connection) }
         guard let target else { return }
-        opening = MariaDBConnection.open(loop, target, for: self) { this, result in
-            this.opening = nil
+        connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in
+            this.connectAttempt = nil
             switch result {
             case .success(let connection):
                 this.connection = connection
@@ -81,10 +81,10 @@ package final class ControlConnection {
     }
 
     private func finish(_ request: Request, _ result: Result<SmallResult, DatabaseError>) {
-        guard busy, !requests.isEmpty else { return }
+        guard isRunningRequest, !requests.isEmpty else { return }
         requests.removeFirst()
-        busy = false
+        isRunningRequest = false
         request.done(result)
-        next()
+        runNextRequest()
     }
 }

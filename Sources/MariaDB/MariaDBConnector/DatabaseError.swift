@@ -6,12 +6,12 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     /// The MariaDB error number. 2000 to 2999 are client errors from libmariadb.
     package let number: UInt32
     /// The five-character SQLSTATE.
-    package let state: String
+    package let sqlState: String
     package let message: [UInt8]
 
     package init(number: UInt32, state: String, message: [UInt8]) {
         self.number = number
-        self.state = state
+        self.sqlState = state
         self.message = message
     }
 
@@ -21,18 +21,18 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     }
 
     /// Creates an error from the server's ERR packet.
-    init(_ packet: ERRPacket) { self.init(number: UInt32(packet.code), state: packet.state, message: packet.bytes) }
+    init(_ packet: ERRPacket) { self.init(number: UInt32(packet.code), state: packet.sqlState, message: packet.messageBytes) }
 
     private init(_ number: Int32, _ message: String) { self.init(number: UInt32(number), state: "HY000", message: Array(message.utf8)) }
 
-    static let cannotConnect = UInt32(CR_CONN_HOST_ERROR)
+    static let cannotConnectCode = UInt32(CR_CONN_HOST_ERROR)
     package static let closed = DatabaseError(CR_SERVER_GONE_ERROR, "the database connection is closed")
-    static let lost = DatabaseError(CR_SERVER_LOST, "the database closed the connection during the statement")
-    static let malformed = DatabaseError(CR_MALFORMED_PACKET, "the database sent a malformed reply")
+    static let connectionLost = DatabaseError(CR_SERVER_LOST, "the database closed the connection during the statement")
+    static let malformedReply = DatabaseError(CR_MALFORMED_PACKET, "the database sent a malformed reply")
     static let connectTimedOut = DatabaseError(CR_CONN_HOST_ERROR, "the database did not answer the login in time")
     static let outOfMemory = DatabaseError(CR_OUT_OF_MEMORY, "out of memory")
-    static let tooOld = DatabaseError(CR_VERSION_ERROR, "the server lacks CLIENT_DEPRECATE_EOF; use MariaDB 10.2 or later")
-    static let encrypted = DatabaseError(
+    static let serverTooOld = DatabaseError(CR_VERSION_ERROR, "the server lacks CLIENT_DEPRECATE_EOF; use MariaDB 10.2 or later")
+    static let tlsRequired = DatabaseError(
         CR_SSL_CONNECTION_ERROR, "the server requires TLS, which this connection does not support; allow the account to log in without TLS")
 
     /// The server's ER_STMT_HAS_NO_OPEN_CURSOR.
@@ -48,8 +48,8 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     static func unreachable(_ path: String, _ why: String) -> DatabaseError {
         DatabaseError(CR_CONNECTION_ERROR, "can't connect to the database's socket \(path): \(why)")
     }
-    static func notEncrypted(_ why: String) -> DatabaseError { DatabaseError(CR_SSL_CONNECTION_ERROR, "TLS with the database failed: \(why)") }
-    static func notWatched(_ why: String) -> DatabaseError { DatabaseError(CR_SOCKET_CREATE_ERROR, why) }
+    static func tlsFailed(_ why: String) -> DatabaseError { DatabaseError(CR_SSL_CONNECTION_ERROR, "TLS with the database failed: \(why)") }
+    static func socketWatchFailed(_ why: String) -> DatabaseError { DatabaseError(CR_SOCKET_CREATE_ERROR, why) }
 
     /// Whether the connection was lost, so that the outcome of a statement in flight is unknown.
     package var lostConnection: Bool {
@@ -69,20 +69,20 @@ package struct DatabaseError: Error, Hashable, Sendable, CustomStringConvertible
     /// ER_QUERY_INTERRUPTED or ER_CONNECTION_KILLED from the server, which says nothing about the account or its password.
     private var wasKilled: Bool { number == 1317 || number == 1927 && message != Self.cannotRepeatLogin.message }
 
-    package var text: String { String(decoding: message, as: UTF8.self) }
-    package var description: String { "\(number) (\(state)) \(text)" }
+    package var messageText: String { String(decoding: message, as: UTF8.self) }
+    package var description: String { "\(number) (\(sqlState)) \(messageText)" }
 }
 
 extension DatabaseError {
     /// MariaDB's ER_CRASHED_ON_USAGE.
-    package static let crashedTable: UInt32 = 1194
+    package static let crashedTableCode: UInt32 = 1194
 
     /// The errors of the server and its engines for a table whose files are missing, marked as crashed, or corrupt.
-    private static let tableDamage: Set<UInt32> = [
-        29, 126, 127, 130, 134, 144, 145, 175, 176, 180, 1016, 1017, 1024, 1030, 1033, 1034, 1035, crashedTable, 1195, 1712, 1812, 1877, 1932,
+    private static let tableDamageCodes: Set<UInt32> = [
+        29, 126, 127, 130, 134, 144, 145, 175, 176, 180, 1016, 1017, 1024, 1030, 1033, 1034, 1035, crashedTableCode, 1195, 1712, 1812, 1877, 1932,
     ]
 
-    package var isTableDamage: Bool { Self.tableDamage.contains(number) }
+    package var isTableDamage: Bool { Self.tableDamageCodes.contains(number) }
 
     /// ER_DBACCESS_DENIED_ERROR, ER_TABLEACCESS_DENIED_ERROR or ER_COLUMNACCESS_DENIED_ERROR.
     package var isAccessDenied: Bool { [1044, 1142, 1143].contains(number) }

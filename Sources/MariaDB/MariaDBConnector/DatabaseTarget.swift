@@ -8,27 +8,27 @@ package struct DatabaseAccount: Hashable, Sendable {
     /// Empty if only the password's hash is known.
     package let password: String
     /// The SHA-1 of the password, which suffices to log in to a `mysql_native_password` account. Stored only in memory.
-    package var passwordHash: [UInt8]? { secret?.bytes }
-    private var secret: WipedBytes?
+    package var passwordHash: [UInt8]? { wipedPasswordHash?.bytes }
+    private var wipedPasswordHash: WipedBytes?
     /// The client's address, for accounts that are restricted by host. Nil for a client on this machine.
-    package var host: String?
+    package var clientHost: String?
     package internal(set) var options: LoginOptions
     /// The TLS parameters that the client negotiated with the node, which the node repeats to the server. Nil unless the account requires TLS.
-    package var agreement: NegotiatedTLS?
+    package var negotiatedTLS: NegotiatedTLS?
 
     package init(user: String, password: String, host: String? = nil, options: LoginOptions = LoginOptions()) {
-        (self.user, self.password, self.host, self.options) = (user, password, host, options)
+        (self.user, self.password, self.clientHost, self.options) = (user, password, host, options)
     }
 
     package init(user: String, passwordHash: [UInt8], host: String?, options: LoginOptions = LoginOptions()) {
         self.init(user: user, password: "", host: host, options: options)
-        secret = WipedBytes(passwordHash)
+        wipedPasswordHash = WipedBytes(passwordHash)
     }
 
     /// Returns a copy that logs in with the given hash.
     package func with(passwordHash: [UInt8]) -> DatabaseAccount {
-        var account = DatabaseAccount(user: user, passwordHash: passwordHash, host: host, options: options)
-        account.agreement = agreement
+        var account = DatabaseAccount(user: user, passwordHash: passwordHash, host: clientHost, options: options)
+        account.negotiatedTLS = negotiatedTLS
         return account
     }
 
@@ -39,7 +39,7 @@ package struct DatabaseAccount: Hashable, Sendable {
     }
 
     /// The key under which the pool counts this account's connections.
-    var owner: DatabaseAccount { options.isAllDefaults ? self : with(LoginOptions()) }
+    var withoutLoginOptions: DatabaseAccount { options.isAllDefaults ? self : with(LoginOptions()) }
 }
 
 /// The address of a MariaDB server.
@@ -60,36 +60,36 @@ package struct DatabaseTarget: Sendable {
     package var endpoint: DatabaseEndpoint
     package var account: DatabaseAccount
     /// Statements that run once after login. If one fails, the connection attempt fails.
-    package var setup: [String]
+    package var setupStatements: [String]
     /// Whether one request may carry several statements.
-    package var multiStatements: Bool
+    package var allowsMultiStatements: Bool
     package var connectTimeoutMs: Int
 
     /// Whether the server accepts a PROXY header from the node and matches accounts against the client address in it.
     package var acceptsProxyHeader = false
 
     /// Creates the TLS transport for accounts that require encryption. Nil if the server is not reachable over TLS.
-    package var secure: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)?
+    package var tlsTransportFactory: (@Sendable (NegotiatedTLS) throws(TransportError) -> any Transport)?
 
     /// The PROXY header with the client's address, sent before any other data.
     ///
     /// Source: https://www.haproxy.org/download/2.8/doc/proxy-protocol.txt
     var proxyHeader: [UInt8]? {
-        guard acceptsProxyHeader, let host = account.host else { return nil }
+        guard acceptsProxyHeader, let host = account.clientHost else { return nil }
         let isIPv6 = host.contains(":")
         return Array("PROXY TCP\(isIPv6 ? 6 : 4) \(host) \(isIPv6 ? "::1" : "127.0.0.1") 1 3306\r\n".utf8)
     }
 
     /// `setupStatements`, followed by the statements that the account's login options require.
-    var fullSetup: [String] { setup + account.options.setup }
+    var allSetupStatements: [String] { setupStatements + account.options.setupStatements }
 
     package init(
         endpoint: DatabaseEndpoint, account: DatabaseAccount, setup: [String] = [], multiStatements: Bool = false, connectTimeoutMs: Int = 10_000
     ) {
         self.endpoint = endpoint
         self.account = account
-        self.setup = setup
-        self.multiStatements = multiStatements
+        self.setupStatements = setup
+        self.allowsMultiStatements = multiStatements
         self.connectTimeoutMs = connectTimeoutMs
     }
 }
@@ -97,10 +97,10 @@ package struct DatabaseTarget: Sendable {
 extension LoginOptions {
     /// - Parameter collationNumber: the ID from the client's handshake. An unknown ID is ignored, as the server would ignore it.
     package init(countsFoundRows: Bool, sendsFiles: Bool, collationNumber: UInt8) {
-        let found = Int32(collationNumber) == Self.usualCollation ? nil : mariadb_get_charset_by_nr(UInt32(collationNumber))
+        let found = Int32(collationNumber) == Self.defaultCollationID ? nil : mariadb_get_charset_by_nr(UInt32(collationNumber))
         self.init(countsFoundRows: countsFoundRows, sendsFiles: sendsFiles, collation: found.map { String(cString: $0.pointee.name) })
     }
 
     /// utf8mb4_general_ci, which libmariadb logs in with.
-    private static let usualCollation: Int32 = 45
+    private static let defaultCollationID: Int32 = 45
 }

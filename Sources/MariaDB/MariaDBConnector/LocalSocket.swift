@@ -15,9 +15,9 @@ package enum LocalSocket {
     }
 
     /// Returns the reason that the socket is unreachable, or nil if a server is bound to it. The server does not notice the probe.
-    static func problem(_ path: String) -> DatabaseError? {
+    static func reachabilityError(_ path: String) -> DatabaseError? {
         do throws(SystemError) {
-            close(try reach(path, SOCK_DGRAM))
+            close(try connectSocket(path, SOCK_DGRAM))
             return nil
         } catch {
             // A datagram socket cannot connect to a stream socket, so EPROTOTYPE shows that the server's socket exists.
@@ -26,9 +26,9 @@ package enum LocalSocket {
     }
 
     /// Returns a connected, non-blocking stream socket, which the caller must close.
-    static func connect(_ path: String) throws(SystemError) -> Int32 { try reach(path, SOCK_STREAM) }
+    static func connect(_ path: String) throws(SystemError) -> Int32 { try connectSocket(path, SOCK_STREAM) }
 
-    private static func reach(_ path: String, _ type: __socket_type) throws(SystemError) -> Int32 {
+    private static func connectSocket(_ path: String, _ type: __socket_type) throws(SystemError) -> Int32 {
         var address = sockaddr_un()
         address.sun_family = sa_family_t(AF_UNIX)
         guard path.utf8.count < MemoryLayout.size(ofValue: address.sun_path) else { throw SystemError("connect", ENAMETOOLONG) }

@@ -7,9 +7,9 @@ extension MariaDBConnection {
     package func send(file bytes: [UInt8]) {
         guard isReadingFile else { return }
         isReadingFile = !bytes.isEmpty
-        bytes.withUnsafeBytes { bytes in channel.write { PacketWriter.frame(bytes, sequence: &fileSequence, into: &$0) } }
+        bytes.withUnsafeBytes { bytes in channel.write { PacketWriter.frame(bytes, sequence: &filePacketSequence, into: &$0) } }
     }
 
     /// `onSendBufferDrained` is called when there is room again.
-    package var isFull: Bool { channel.isFull }
+    package var isSendBufferFull: Bool { channel.isOutputFull }
 }

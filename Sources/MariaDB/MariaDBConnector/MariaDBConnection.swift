@@ -11,7 +11,7 @@ package final class MariaDBConnection: ChannelHandler {
     private struct Request {
         var sink: any ResultSink<DatabaseError>
         /// The number of bytes written to the channel before this request.
-        let offset: UInt64
+        let streamOffset: UInt64
         var kind = RequestKind.query
     }
 
@@ -21,25 +21,25 @@ package final class MariaDBConnection: ChannelHandler {
     package let loop: EventLoop
     package internal(set) var target: DatabaseTarget
     /// The challenge and response of the client's relayed login.
-    var relayed: RelayedAnswer?
+    var relayedExchange: RelayedExchange?
     /// Whether the account's password has expired and must be changed before any other statement.
-    package internal(set) var isExpired = false
+    package internal(set) var isPasswordExpired = false
     /// See `VerifiedLogin.requiresOnlyPassword`.
-    var isByPasswordAlone = false
+    var requiresOnlyPassword = false
     let channel: Channel
     private var packets = PacketReader(payloadBytesMax: StatementReply.payloadBytesMax)
-    private var reply = StatementReply()
+    private var replyParser = StatementReply()
     /// The pieces of a large payload, buffered for a sink that needs it whole.
     private var bufferedPayload: [UInt8] = []
     /// The requests in order. The server's next packet belongs to the first unanswered one.
     private var requests: [Request] = []
-    private var answered = 0
-    var preparedHere = PreparedStatementCache()
-    var fileSequence: UInt8 = 0
+    private var answeredCount = 0
+    var statementCache = PreparedStatementCache()
+    var filePacketSequence: UInt8 = 0
     /// Whether the current statement is waiting for more LOAD DATA LOCAL data.
     package internal(set) var isReadingFile = false
     /// Whether the client has disconnected. A statement that then requests a file would wait forever, so it is aborted.
-    package var isOrphaned = false
+    package var isClientGone = false
     private var status: ServerStatus
     private var isPaused = false
     private var isDelivering = false
@@ -50,14 +50,14 @@ package final class MariaDBConnection: ChannelHandler {
     /// The `sql_mode` that the server last reported through session tracking.
     package private(set) var sqlMode: String?
     /// The values of the tracked session variables other than `sql_mode`. A variable is missing until it has been set or read.
-    package private(set) var variables: [String: String] = [:]
+    package private(set) var sessionVariables: [String: String] = [:]
     package private(set) var database: [UInt8]?
     /// The session that ran the last statement, whose diagnostics the connection still holds.
-    package var lastUser: UInt64 = 0 {
-        didSet { if oldValue != 0, oldValue != lastUser { isMixed = true } }
+    package var lastSessionID: UInt64 = 0 {
+        didSet { if oldValue != 0, oldValue != lastSessionID { servedSeveralSessions = true } }
     }
     /// Whether several sessions have run statements since the connection was opened or reset.
-    package private(set) var isMixed = false
+    package private(set) var servedSeveralSessions = false
     /// The last `@@last_gtid` that the server reported.
     package private(set) var lastGTID: GTID?
     /// The session whose `LAST_INSERT_ID()` the connection holds, or nil if unknown.
@@ -71,7 +71,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// Whether a statement left warnings or an error. `SHOW WARNINGS` returns them to any session until a statement uses a table.
     package var hasDiagnostics = false
     /// Whether a session may have left untracked state. The next user must reset the connection.
-    package var isTainted = false
+    package var needsReset = false
     /// The open transaction, if a client assigned it an ID.
     package var transaction: IdentifiedTransaction?
 
@@ -80,7 +80,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// The pool's privilege generation at the time the connection was opened.
     var privilegeGeneration: UInt64 = 0
     /// Called at most once.
-    package var lostWhileIdle: (() -> Void)?
+    package var onLostWhileIdle: (() -> Void)?
 
     init(_ loop: EventLoop, _ target: DatabaseTarget, _ login: AuthenticatedSocket) throws(SystemError) {
         self.loop = loop
@@ -90,15 +90,15 @@ package final class MariaDBConnection: ChannelHandler {
         status = login.status
         channel = Channel(loop, login.connection)
         // TCP keepalive detects a remote server that lost power. Without it the node would wait forever.
-        if case .tcp = target.endpoint { KeepAlive.toServer.set(on: login.connection.descriptor) }
+        if case .tcp = target.endpoint { KeepAlive.forOutgoing.set(on: login.connection.descriptor) }
         try channel.start(self)
     }
 
     /// True until either side closes the connection.
     package var isOpen: Bool { channel.isOpen }
-    package var isIdle: Bool { isOpen && inFlight == 0 }
+    package var isIdle: Bool { isOpen && inFlightCount == 0 }
     /// The number of requests that the server has not answered yet.
-    package var inFlight: Int { requests.count - answered }
+    package var inFlightCount: Int { requests.count - answeredCount }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }
     package var autocommit: Bool { isOpen && status.contains(.autocommit) }
 
@@ -119,47 +119,47 @@ package final class MariaDBConnection: ChannelHandler {
     package func read(variables names: [String], done: @escaping () -> Void) {
         let rows = names.map { "CONCAT(@@SESSION.\($0))" }.joined(separator: ", ")
         query("SELECT \(rows) LIMIT 1") { [self] result in
-            for (name, value) in zip(names, (try? result.get())?.rows.first ?? []) { variables[name] = value }
+            for (name, value) in zip(names, (try? result.get())?.rows.first ?? []) { sessionVariables[name] = value }
             done()
         }
     }
 
     /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
-    package func renew(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+    package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         sqlMode = nil
-        variables = [:]
-        (isTainted, hasDiagnostics) = (false, false)
-        preparedHere = PreparedStatementCache()
+        sessionVariables = [:]
+        (needsReset, hasDiagnostics) = (false, false)
+        statementCache = PreparedStatementCache()
         insertIDOwner = nil
         isInsertIDCertain = false
         lastGTID = nil
-        lastUser = 0
-        isMixed = false
+        lastSessionID = 0
+        servedSeveralSessions = false
         let first = OnceCallback(done)
-        send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.heard($0) } })
+        send(Command.reset, UnsafeRawBufferPointer(start: nil, count: 0), CollectedRows { if case .failure = $0 { first.call($0) } })
         // This query clears FOUND_ROWS(), which a reset leaves unchanged.
-        query("SELECT 1 LIMIT 0") { if case .failure = $0 { first.heard($0) } }
-        let setup = target.fullSetup
-        for statement in setup.dropLast() { query(statement) { if case .failure = $0 { first.heard($0) } } }
-        query(setup.last ?? "DO 0") { first.heard($0) }
+        query("SELECT 1 LIMIT 0") { if case .failure = $0 { first.call($0) } }
+        let setup = target.allSetupStatements
+        for statement in setup.dropLast() { query(statement) { if case .failure = $0 { first.call($0) } } }
+        query(setup.last ?? "DO 0") { first.call($0) }
     }
 
     private func send(_ command: UInt8, _ payload: UnsafeRawBufferPointer, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
-        requests.append(Request(sink: sink, offset: channel.writtenTotal))
-        tell(command, payload)
+        requests.append(Request(sink: sink, streamOffset: channel.totalBytesWritten))
+        writeCommand(command, payload)
     }
 
     /// Sends a request whose reply has the format given by `kind`, such as a prepared statement command.
     func send(_ command: UInt8, _ payload: [UInt8], _ kind: RequestKind, _ sink: any ResultSink<DatabaseError>) {
         guard isOpen else { return sink.failed(.closed) }
-        requests.append(Request(sink: sink, offset: channel.writtenTotal, kind: kind))
-        if inFlight == 1 { expect() }
-        payload.withUnsafeBytes { tell(command, $0) }
+        requests.append(Request(sink: sink, streamOffset: channel.totalBytesWritten, kind: kind))
+        if inFlightCount == 1 { expectNextReply() }
+        payload.withUnsafeBytes { writeCommand(command, $0) }
     }
 
     /// Writes a command without registering a sink for a reply.
-    func tell(_ command: UInt8, _ payload: UnsafeRawBufferPointer) {
+    func writeCommand(_ command: UInt8, _ payload: UnsafeRawBufferPointer) {
         channel.write {
             var sequence: UInt8 = 0
             PacketWriter.frame(lead: command, payload, sequence: &sequence, into: &$0)
@@ -170,14 +170,14 @@ package final class MariaDBConnection: ChannelHandler {
     package var onSendBufferDrained: (() -> Void)?
 
     /// Prepares the parser for the reply to the oldest request in flight.
-    private func expect() {
-        guard answered < requests.count else { return reply.expect(.query) }
-        switch requests[answered].kind {
-        case .query: reply.expect(.query)
-        case .preparation: reply.expect(.preparation)
-        case .execution(let statement): reply.expect(.execution(statement.columns))
-        case .fetch: reply.expect(.fetch)
-        case .fieldList: reply.expect(.fieldList)
+    private func expectNextReply() {
+        guard answeredCount < requests.count else { return replyParser.expect(.query) }
+        switch requests[answeredCount].kind {
+        case .query: replyParser.expect(.query)
+        case .preparation: replyParser.expect(.preparation)
+        case .execution(let statement): replyParser.expect(.execution(statement.columns))
+        case .fetch: replyParser.expect(.fetch)
+        case .fieldList: replyParser.expect(.fieldList)
         }
     }
 
@@ -192,9 +192,9 @@ package final class MariaDBConnection: ChannelHandler {
     func redirectQueuedReplies(_ replacement: () -> any ResultSink<DatabaseError>) -> (
         first: (any ResultSink<DatabaseError>)?, others: [any ResultSink<DatabaseError>]
     ) {
-        let first = answered < requests.count ? requests[answered].sink : nil
+        let first = answeredCount < requests.count ? requests[answeredCount].sink : nil
         var others: [any ResultSink<DatabaseError>] = []
-        for index in requests.indices.dropFirst(answered) where requests[index].sink !== first {
+        for index in requests.indices.dropFirst(answeredCount) where requests[index].sink !== first {
             others.append(requests[index].sink)
             requests[index].sink = replacement()
         }
@@ -205,20 +205,20 @@ package final class MariaDBConnection: ChannelHandler {
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
         packets.append(bytes)
-        deliver()
+        deliverBufferedPackets()
     }
 
     /// Delivers buffered packets until a sink pauses. The channel limits how much is buffered at a time.
-    private func deliver() {
+    private func deliverBufferedPackets() {
         guard !isDelivering else { return }
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
             while !isPaused, isOpen, try processNextPacket() {}
         } catch {
-            lose(DatabaseError.malformed)
+            closeWithError(DatabaseError.malformedReply)
         }
-        compact()
+        removeAnsweredRequests()
     }
 
     private func processNextPacket() throws(PacketError) -> Bool {
@@ -228,9 +228,9 @@ package final class MariaDBConnection: ChannelHandler {
     }
 
     private func process(_ piece: PayloadChunk) {
-        guard answered < requests.count else { return lose(DatabaseError.closed) }
-        let sink = requests[answered].sink
-        if sink.acceptsPieces, reply.isInRows {
+        guard answeredCount < requests.count else { return closeWithError(DatabaseError.closed) }
+        let sink = requests[answeredCount].sink
+        if sink.acceptsPieces, replyParser.isReadingRows {
             sink.piece(piece)
             if sink.isFull { pause() }
             return
@@ -244,19 +244,19 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func process(_ payload: UnsafeRawBufferPointer) {
         // A packet on an idle connection means that the server is shutting down or the session was killed.
-        guard answered < requests.count else { return lose(DatabaseError.closed) }
-        let sink = requests[answered].sink
-        switch reply.received(payload) {
+        guard answeredCount < requests.count else { return closeWithError(DatabaseError.closed) }
+        let sink = requests[answeredCount].sink
+        switch replyParser.received(payload) {
         case .partial: break
         case .columns(let columns):
-            if case .execution(let statement) = requests[answered].kind { statement.columns = columns }
+            if case .execution(let statement) = requests[answeredCount].kind { statement.columns = columns }
             sink.columns(columns)
-        case .prepared(let statement): prepared(statement, sink)
+        case .prepared(let statement): handlePrepared(statement, sink)
         case .wantsFile(let name):
-            guard target.account.options.sendsFiles else { return lose(DatabaseError.malformed) }
-            guard !isOrphaned else { return lose(DatabaseError.lost) }
+            guard target.account.options.allowsLocalInfile else { return closeWithError(DatabaseError.malformedReply) }
+            guard !isClientGone else { return closeWithError(DatabaseError.connectionLost) }
             // The file's packets follow the server's request, which had sequence number 1.
-            (fileSequence, isReadingFile) = (2, true)
+            (filePacketSequence, isReadingFile) = (2, true)
             sink.wantsFile(name)
         case .row:
             sink.row(ResultRow(payload: payload))
@@ -265,23 +265,23 @@ package final class MariaDBConnection: ChannelHandler {
         case .failed(let error):
             let cause = causeOfFailure(DatabaseError(error))
             finishRequest()
-            failed(cause, sink)
+            reportFailure(cause, sink)
         case .progress: sink.progress([UInt8](payload))
-        case .unintelligible: lose(DatabaseError.malformed)
+        case .unintelligible: closeWithError(DatabaseError.malformedReply)
         }
     }
 
     private func ended(_ end: StatementEnd, _ sink: any ResultSink<DatabaseError>) {
         status = end.status
         // After a call to another database's routine, the server reports a change to the same schema. That report hides any other state change.
-        let isAmbiguous = end.session.schema.map { $0 == database ?? [] } ?? false
-        if isAmbiguous { isTainted = true }
-        if end.status.contains(.sessionChanged) { applySessionChange(end.session) }
+        let isAmbiguous = end.sessionChange.schema.map { $0 == database ?? [] } ?? false
+        if isAmbiguous { needsReset = true }
+        if end.status.contains(.sessionChanged) { applySessionChange(end.sessionChange) }
         // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
-        let gtid = end.session.gtid == lastGTID ? nil : end.session.gtid
+        let gtid = end.sessionChange.gtid == lastGTID ? nil : end.sessionChange.gtid
         if let gtid { lastGTID = gtid }
         let more = end.status.contains(.moreResults)
-        switch requests[answered].kind {
+        switch requests[answeredCount].kind {
         case .execution(let statement): statement.hasCursor = end.status.contains(.cursorExists)
         case .fetch(let statement): if end.status.contains(.lastRowSent) { statement.hasCursor = false }
         case .query, .preparation, .fieldList: break
@@ -289,20 +289,20 @@ package final class MariaDBConnection: ChannelHandler {
         if !more { finishRequest() }
         sink.ended(
             ResultEnd(
-                affected: end.affected, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
-                position: gtid.map { Position($0) }, session: end.session.told, changedSession: end.session.hasStateChange && !isAmbiguous, more: more
+                affected: end.affectedRows, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
+                position: gtid.map { Position($0) }, session: end.sessionChange.rawStateInfo, changedSession: end.sessionChange.hasStateChange && !isAmbiguous, more: more
             ))
     }
 
     private func finishRequest() {
-        answered += 1
-        expect()
+        answeredCount += 1
+        expectNextReply()
     }
 
-    private func prepared(_ statement: PreparedStatement, _ sink: any ResultSink<DatabaseError>) {
-        if case .preparation(let here) = requests[answered].kind {
+    private func handlePrepared(_ statement: PreparedStatement, _ sink: any ResultSink<DatabaseError>) {
+        if case .preparation(let here) = requests[answeredCount].kind {
             (here.id, here.columns) = (statement.id, statement.columns)
-            keep(here)
+            cacheStatement(here)
         }
         finishRequest()
         var statement = statement
@@ -313,37 +313,37 @@ package final class MariaDBConnection: ChannelHandler {
 
     /// If PREPARE failed, the pipelined EXECUTE fails too. Returns the error of the PREPARE, which names the cause.
     private func causeOfFailure(_ error: DatabaseError) -> DatabaseError {
-        switch requests[answered].kind {
+        switch requests[answeredCount].kind {
         case .query, .fetch, .fieldList: return error
         case .preparation(let statement):
-            statement.failure = error
+            statement.prepareError = error
             return error
-        case .execution(let statement): return statement.failure ?? error
+        case .execution(let statement): return statement.prepareError ?? error
         }
     }
 
     private func applySessionChange(_ change: SessionChange) {
         if let mode = change.sqlMode { sqlMode = mode }
-        for (name, value) in change.variables { variables[name] = value }
+        for (name, value) in change.variables { sessionVariables[name] = value }
         if let schema = change.schema { database = schema.isEmpty ? nil : schema }
     }
 
-    private func failed(_ error: DatabaseError, _ sink: any ResultSink<DatabaseError>) {
+    private func reportFailure(_ error: DatabaseError, _ sink: any ResultSink<DatabaseError>) {
         // The server closes the connection after these errors and answers no further pipelined request.
-        if error.lostConnection { lose(DatabaseError.lost) }
+        if error.lostConnection { closeWithError(DatabaseError.connectionLost) }
         sink.failed(error)
     }
 
     /// Removes answered requests in batches, because many are answered at once.
-    private func compact() {
-        if answered == requests.count {
+    private func removeAnsweredRequests() {
+        if answeredCount == requests.count {
             requests.removeAll(keepingCapacity: requests.capacity <= 64)
-        } else if answered >= 64 {
-            requests.removeSubrange(..<answered)
+        } else if answeredCount >= 64 {
+            requests.removeSubrange(..<answeredCount)
         } else {
             return
         }
-        answered = 0
+        answeredCount = 0
     }
 
     // MARK: Flow control
@@ -357,42 +357,42 @@ package final class MariaDBConnection: ChannelHandler {
     package func resume() {
         guard isPaused else { return }
         isPaused = false
-        deliver()
+        deliverBufferedPackets()
         if !isPaused { channel.resumeReading() }
     }
 
     // MARK: Closing
 
-    package func drained() {
+    package func outputDrained() {
         let callback = onSendBufferDrained
         onSendBufferDrained = nil
         callback?()
     }
 
-    package func inputEnded() { lose(DatabaseError.lost) }
+    package func inputEnded() { closeWithError(DatabaseError.connectionLost) }
 
-    package func ended(_ end: ChannelEnd) {
-        drained()
-        guard end != .closedHere else { return }
-        failAll(DatabaseError.lost)
+    package func channelClosed(_ end: ChannelCloseReason) {
+        outputDrained()
+        guard end != .closedLocally else { return }
+        failAll(DatabaseError.connectionLost)
     }
 
-    private func lose(_ error: DatabaseError) {
+    private func closeWithError(_ error: DatabaseError) {
         channel.close()
         failAll(error)
     }
 
     private func failAll(_ error: DatabaseError) {
         transaction?.connectionEnded()
-        let left = requests[answered...]
-        answered = requests.count
-        compact()
-        let sent = channel.sentTotal
+        let left = requests[answeredCount...]
+        answeredCount = requests.count
+        removeAnsweredRequests()
+        let sent = channel.totalBytesSent
         // A request that was at least partly sent may have run. The server never saw the others.
-        for run in left { run.sink.failed(run.offset < sent ? error : DatabaseError.closed) }
+        for run in left { run.sink.failed(run.streamOffset < sent ? error : DatabaseError.closed) }
         guard left.isEmpty else { return }
-        let lost = lostWhileIdle
-        lostWhileIdle = nil
+        let lost = onLostWhileIdle
+        onLostWhileIdle = nil
         lost?()
     }
 
@@ -400,10 +400,10 @@ package final class MariaDBConnection: ChannelHandler {
     package func close() {
         guard isOpen else { return }
         transaction?.connectionEnded()
-        if isIdle { channel.sendAtOnce(PacketWriter.framed([Command.quit], sequence: 0)) }
-        answered = requests.count
+        if isIdle { channel.sendBestEffort(PacketWriter.framed([Command.quit], sequence: 0)) }
+        answeredCount = requests.count
         channel.close()
         // Break the reference cycle with sinks that retain the connection.
-        compact()
+        removeAnsweredRequests()
     }
 }

@@ -4,7 +4,7 @@ final class OnceCallback {
 
     init(_ done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { self.done = done }
 
-    func heard(_ result: Result<SmallResult, DatabaseError>) {
+    func call(_ result: Result<SmallResult, DatabaseError>) {
         let done = self.done
         self.done = nil
         done?(result)

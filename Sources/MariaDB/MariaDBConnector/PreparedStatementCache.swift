@@ -4,12 +4,12 @@ import MySQLProtocol
 /// A statement that a connection has prepared or is preparing.
 final class ServerPreparedStatement {
     /// The ID that denotes the most recently prepared statement, which lets EXECUTE be sent before the real ID is known.
-    static let last: UInt32 = .max
+    static let lastPreparedID: UInt32 = .max
 
-    var id = ServerPreparedStatement.last
+    var id = ServerPreparedStatement.lastPreparedID
     /// The cached column metadata. The server resends it only when it changes.
     var columns: [ColumnDefinition] = []
-    var failure: DatabaseError?
+    var prepareError: DatabaseError?
     var hasCursor = false
     let key: PreparedStatementCache.Key
 
@@ -25,44 +25,44 @@ struct PreparedStatementCache {
         let sqlMode: String?
         let charset: String?
         /// The client's statement ID, for a statement that may open a cursor.
-        var cursor: UInt32?
+        var cursorStatementID: UInt32?
 
         func hash(into hasher: inout Hasher) { sql.withUnsafeBytes { hasher.combine(bytes: $0) } }
     }
 
-    private static let countMax = 64
+    private static let cachedStatementsMax = 64
 
-    private var known: [Key: (statement: ServerPreparedStatement, used: UInt64)] = [:]
-    private var uses: UInt64 = 0
+    private var entries: [Key: (statement: ServerPreparedStatement, used: UInt64)] = [:]
+    private var useCounter: UInt64 = 0
     /// The statements for which the current session has or had a cursor, by the client's statement ID.
-    private(set) var withCursors: [UInt32: ServerPreparedStatement] = [:]
+    private(set) var cursorStatements: [UInt32: ServerPreparedStatement] = [:]
 
     mutating func find(_ key: Key) -> ServerPreparedStatement? {
-        if let cursor = key.cursor { return withCursors[cursor].flatMap { $0.key == key ? $0 : nil } }
-        guard let found = known.index(forKey: key) else { return nil }
-        uses += 1
-        known.values[found].used = uses
-        return known.values[found].statement
+        if let cursor = key.cursorStatementID { return cursorStatements[cursor].flatMap { $0.key == key ? $0 : nil } }
+        guard let found = entries.index(forKey: key) else { return nil }
+        useCounter += 1
+        entries.values[found].used = useCounter
+        return entries.values[found].statement
     }
 
     /// Stores a statement and returns the replaced or least recently used one, which the caller must close.
-    mutating func keep(_ statement: ServerPreparedStatement) -> ServerPreparedStatement? {
-        if let cursor = statement.key.cursor { return withCursors.updateValue(statement, forKey: cursor) }
-        uses += 1
-        let replaced = known.updateValue((statement, uses), forKey: statement.key)?.statement
+    mutating func insert(_ statement: ServerPreparedStatement) -> ServerPreparedStatement? {
+        if let cursor = statement.key.cursorStatementID { return cursorStatements.updateValue(statement, forKey: cursor) }
+        useCounter += 1
+        let replaced = entries.updateValue((statement, useCounter), forKey: statement.key)?.statement
         if let replaced { return replaced }
-        guard known.count > Self.countMax, let oldest = known.min(by: { $0.value.used < $1.value.used }) else { return nil }
-        known[oldest.key] = nil
+        guard entries.count > Self.cachedStatementsMax, let oldest = entries.min(by: { $0.value.used < $1.value.used }) else { return nil }
+        entries[oldest.key] = nil
         return oldest.value.statement
     }
 }
 
 extension PreparedStatementCache {
-    mutating func removeCursor(_ statement: UInt32) -> ServerPreparedStatement? { withCursors.removeValue(forKey: statement) }
+    mutating func removeCursor(_ statement: UInt32) -> ServerPreparedStatement? { cursorStatements.removeValue(forKey: statement) }
 
     mutating func removeAllCursors() -> [ServerPreparedStatement] {
-        defer { withCursors = [:] }
-        return Array(withCursors.values)
+        defer { cursorStatements = [:] }
+        return Array(cursorStatements.values)
     }
 }
 
@@ -90,66 +90,66 @@ enum Command {
 /// Server-side prepared statements.
 extension MariaDBConnection {
     func prepare(_ sql: [UInt8], _ sink: any ResultSink<DatabaseError>) {
-        send(Command.prepare, sql, .preparation(ServerPreparedStatement(key(sql, in: database))), sink)
+        send(Command.prepare, sql, .preparation(ServerPreparedStatement(cacheKey(sql, in: database))), sink)
     }
 
     /// Executes the statement with `values`, preparing it first if this connection has not done so.
     func execute(_ sql: [UInt8], with values: StatementValues, _ sink: any ResultSink<DatabaseError>) {
         let schema = values.database ?? database
-        var key = key(sql, in: schema)
-        key.cursor = values.cursor
-        let statement = preparedHere.find(key) ?? prepareFirst(key, sink)
+        var key = cacheKey(sql, in: schema)
+        key.cursorStatementID = values.cursorStatementID
+        let statement = statementCache.find(key) ?? sendPipelinedPrepare(key, sink)
         var id: [UInt8] = []
         id.reserveCapacity(4 + values.payload.count)
         id.append(littleEndian: statement.id)
-        for long in values.long {
+        for long in values.longData {
             var payload = id
             payload.append(littleEndian: long.parameter)
-            (payload + long.bytes).withUnsafeBytes { tell(Command.sendLongData, $0) }
+            (payload + long.bytes).withUnsafeBytes { writeCommand(Command.sendLongData, $0) }
         }
         id += values.payload
         send(values.kind.rawValue, id, .execution(statement), sink)
     }
 
     /// Sends PREPARE without waiting for the reply. The EXECUTE that follows refers to the most recently prepared statement.
-    private func prepareFirst(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>) -> ServerPreparedStatement {
+    private func sendPipelinedPrepare(_ key: PreparedStatementCache.Key, _ sink: any ResultSink<DatabaseError>) -> ServerPreparedStatement {
         let statement = ServerPreparedStatement(key)
         let here = database
-        if let schema = key.database, schema != here { query(SQLText.use(schema)) { _ in } }
+        if let schema = key.database, schema != here { query(SQLText.useStatement(schema)) { _ in } }
         send(Command.prepare, key.sql, .preparation(statement), IgnoredReply())
-        if let here, let schema = key.database, schema != here { query(SQLText.use(here)) { _ in } }
+        if let here, let schema = key.database, schema != here { query(SQLText.useStatement(here)) { _ in } }
         return statement
     }
 
-    private func key(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
-        PreparedStatementCache.Key(sql: sql, database: schema, sqlMode: sqlMode, charset: variables["character_set_client"])
+    private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
+        PreparedStatementCache.Key(sql: sql, database: schema, sqlMode: sqlMode, charset: sessionVariables["character_set_client"])
     }
 
     /// Caches a statement that the server has prepared and closes the one that it evicts.
-    func keep(_ statement: ServerPreparedStatement) { if let old = preparedHere.keep(statement) { close(old) } }
+    func cacheStatement(_ statement: ServerPreparedStatement) { if let old = statementCache.insert(statement) { close(old) } }
 
     private func close(_ statement: ServerPreparedStatement) {
         var id: [UInt8] = []
         id.append(littleEndian: statement.id)
-        id.withUnsafeBytes { tell(Command.closeStatement, $0) }
+        id.withUnsafeBytes { writeCommand(Command.closeStatement, $0) }
     }
 
     // MARK: Cursors
 
     func fetch(_ cursor: StatementCursor, _ sink: any ResultSink<DatabaseError>) {
-        guard let statement = preparedHere.withCursors[cursor.statement] else { return sink.failed(.noCursor(cursor.statement)) }
+        guard let statement = statementCache.cursorStatements[cursor.statementID] else { return sink.failed(.noCursor(cursor.statementID)) }
         var payload: [UInt8] = []
         payload.append(littleEndian: statement.id)
-        payload.append(littleEndian: cursor.rows)
+        payload.append(littleEndian: cursor.rowsToFetch)
         send(Command.fetch, payload, .fetch(statement), sink)
     }
 
-    package func hasCursor(_ statement: UInt32) -> Bool { preparedHere.withCursors[statement] != nil }
+    package func hasCursor(_ statement: UInt32) -> Bool { statementCache.cursorStatements[statement] != nil }
     /// Whether any cursor has unfetched rows.
-    package var hasOpenCursors: Bool { preparedHere.withCursors.values.contains(where: \.hasCursor) }
-    package func closeCursor(_ statement: UInt32) { if let own = preparedHere.removeCursor(statement) { close(own) } }
+    package var hasOpenCursors: Bool { statementCache.cursorStatements.values.contains(where: \.hasCursor) }
+    package func closeCursor(_ statement: UInt32) { if let own = statementCache.removeCursor(statement) { close(own) } }
     /// Closes all cursors, so that the connection's next user inherits none.
-    package func closeCursors() { for own in preparedHere.removeAllCursors() { close(own) } }
+    package func closeCursors() { for own in statementCache.removeAllCursors() { close(own) } }
 }
 
 /// Discards the reply to a pipelined PREPARE. The following request reports any failure.

@@ -6,10 +6,10 @@ import MySQLProtocol
 package struct SmallResult: Sendable {
     package var columns: [String] = []
     package var rows: [[String?]] = []
-    fileprivate var types: [UInt8] = []
+    fileprivate var columnTypes: [UInt8] = []
 
     /// The first field of the first row, or nil if it is NULL or there are no rows.
-    package var first: String? { rows.first?.first.flatMap { $0 } }
+    package var firstField: String? { rows.first?.first.flatMap { $0 } }
 
     /// The named field of the first row.
     package subscript(name: String) -> String? {
@@ -18,12 +18,12 @@ package struct SmallResult: Sendable {
     }
 
     /// The type codes MYSQL_TYPE_TINY to MYSQL_TYPE_DOUBLE, LONGLONG, INT24 and NEWDECIMAL.
-    private static let numbers: Set<UInt8> = [1, 2, 3, 4, 5, 8, 9, 246]
+    private static let numericColumnTypes: Set<UInt8> = [1, 2, 3, 4, 5, 8, 9, 246]
 
     /// Returns a field of the first row as an SQL literal. Numbers stay unquoted.
-    package func literal(_ index: Int) -> String {
+    package func sqlLiteral(_ index: Int) -> String {
         guard let row = rows.first, let text = row[index] else { return "NULL" }
-        return Self.numbers.contains(types[index]) ? text : SQLText.literal(Array(text.utf8))
+        return Self.numericColumnTypes.contains(columnTypes[index]) ? text : SQLText.hexLiteral(Array(text.utf8))
     }
 }
 
@@ -33,29 +33,29 @@ final class CollectedRows: ResultSink {
     static let bytesMax = 128 << 20
     private static let rowOverheadBytes = 64
     /// Uses the code ER_OUT_OF_RESOURCES.
-    private static let tooLarge = DatabaseError(
+    private static let tooLargeError = DatabaseError(
         number: 1041, state: "HY000", message: Array("the result of one of the node's own queries is larger than \(bytesMax >> 20) MiB".utf8))
 
-    private var bytes = 0
+    private var collectedBytes = 0
     private let done: (Result<SmallResult, DatabaseError>) -> Void
     private var result = SmallResult()
 
     init(_ done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { self.done = done }
 
     func columns(_ columns: [ColumnDefinition]) {
-        result = SmallResult(columns: columns.map { String(decoding: $0.name, as: UTF8.self) }, types: columns.map(\.type))
+        result = SmallResult(columns: columns.map { String(decoding: $0.name, as: UTF8.self) }, columnTypes: columns.map(\.type))
     }
 
     func row(_ row: borrowing ResultRow) {
-        bytes += row.payload.count + Self.rowOverheadBytes
-        guard bytes <= Self.bytesMax else { return }
+        collectedBytes += row.payload.count + Self.rowOverheadBytes
+        guard collectedBytes <= Self.bytesMax else { return }
         var fields: [String?] = []
         row.forEachField { fields.append($0.map { String(decoding: $0, as: UTF8.self) }) }
         result.rows.append(fields)
     }
 
     func ended(_ summary: ResultEnd) {
-        if !summary.more { done(bytes <= Self.bytesMax ? .success(result) : .failure(Self.tooLarge)) }
+        if !summary.hasMoreResults { done(collectedBytes <= Self.bytesMax ? .success(result) : .failure(Self.tooLargeError)) }
     }
 
     func failed(_ error: DatabaseError) { done(.failure(error)) }

@@ -28,10 +28,10 @@ package enum AccountScript {
             guard ServerPaths.isSafeSingleLine(account.name), ServerPaths.isSafeSingleLine(account.password),
                 account.privileges.allSatisfy(ServerPaths.isSafeSingleLine)
             else { throw .unwritable(what: "the name, password or a privilege of the account \"\(account.name)\"") }
-            let user = "\(Quoting.text(account.name))@'localhost'"
+            let user = "\(Quoting.stringLiteral(account.name))@'localhost'"
             // The password is given as two authentication methods.
             // A replicated password change replaces only the first, so the node can still log in.
-            let password = "mysql_native_password USING PASSWORD(\(Quoting.text(account.password)))"
+            let password = "mysql_native_password USING PASSWORD(\(Quoting.stringLiteral(account.password)))"
             // The server's max_user_connections and default_password_lifetime should apply only to application accounts.
             let limits = "WITH MAX_USER_CONNECTIONS \(Int32.max) PASSWORD EXPIRE NEVER"
             statements.append("\(replacing ? "CREATE OR REPLACE" : "ALTER") USER \(user) IDENTIFIED VIA \(password) OR \(password) \(limits)")

@@ -4,21 +4,21 @@ import Glibc
 /// Builds the command lines of the MariaDB programs that the node runs.
 enum Arguments {
     /// The arguments for mariadbd. The last occurrence of an option wins, so the operator's options precede the enforced ones.
-    static func server(_ options: PrivateServerOptions, _ paths: ServerPaths) throws(MariaDBServerError) -> [String] {
-        for setting in options.extra where !ServerPaths.isSafeSingleLine(setting.name) || setting.value.utf8.contains(0) {
+    static func forServer(_ options: PrivateServerOptions, _ paths: ServerPaths) throws(MariaDBServerError) -> [String] {
+        for setting in options.operatorSettings where !ServerPaths.isSafeSingleLine(setting.name) || setting.value.utf8.contains(0) {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
         // --no-defaults works only as the first argument.
-        return ["--no-defaults"] + tunable(options) + options.extra.flatMap(\.arguments) + owned(options, paths) + asRoot()
+        return ["--no-defaults"] + overridableDefaults(options) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths) + runAsRootOption()
     }
 
-    static func owned(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
-        pathsAndAccess(paths) + replicated(options) + encrypted(options, paths)
+    static func enforcedOptions(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
+        pathAndAccessOptions(paths) + replicationOptions(options) + tlsOptions(options, paths)
     }
 
     /// The arguments for mariadb-install-db. The script splits paths at spaces, so it runs inside the target directory. Its own syncs are
     /// disabled because the node syncs the file system once at the end.
-    static func installer(_ extra: [ServerSetting] = []) -> [String] {
+    static func forInstaller(_ extra: [ServerSetting] = []) -> [String] {
         [
             // --force skips the host name check, which can fail in a container.
             "--no-defaults", "--force", "--skip-test-db", "--skip-name-resolve", "--datadir=.", "--tmpdir=../mariadb.tmp",
@@ -26,19 +26,19 @@ enum Arguments {
             "--auth-root-authentication-method=socket", "--auth-root-socket-user=root",
             "--innodb-log-file-size=4M", "--innodb-buffer-pool-size=32M", "--innodb-flush-log-at-trx-commit=0", "--innodb-doublewrite=0",
             "--innodb-flush-method=nosync", "--sync-frm=0", "--skip-log-bin", "--loose-feedback=OFF",
-        ] + extra.filter(\.affectsFileFormat).flatMap(\.arguments) + asRoot()
+        ] + extra.filter(\.affectsFileFormat).flatMap(\.arguments) + runAsRootOption()
     }
 
     /// The default character set and collation. mariadbd refuses a mismatched pair, so if the operator sets only one, the default adapts to it.
     static func characterSetDefaults(for extra: [ServerSetting]) -> [String] {
-        let collation = extra.last { $0.plainName == "collation_server" }?.value.lowercased()
+        let collation = extra.last { $0.normalizedName == "collation_server" }?.value.lowercased()
         let ofCollation = collation.map { String($0.prefix { $0 != "_" }) }.flatMap { $0 == "uca1400" ? nil : $0 }
-        let characterSet = extra.last { $0.plainName == "character_set_server" }?.value.lowercased() ?? ofCollation ?? "utf8mb4"
+        let characterSet = extra.last { $0.normalizedName == "character_set_server" }?.value.lowercased() ?? ofCollation ?? "utf8mb4"
         return ["--character-set-server=\(characterSet)"] + (characterSet == "utf8mb4" ? ["--collation-server=utf8mb4_general_ci"] : [])
     }
 
-    private static func tunable(_ options: PrivateServerOptions) -> [String] {
-        characterSetDefaults(for: options.extra) + [
+    private static func overridableDefaults(_ options: PrivateServerOptions) -> [String] {
+        characterSetDefaults(for: options.operatorSettings) + [
             "--default-storage-engine=InnoDB",
             "--performance-schema=0", "--max-binlog-size=256M", "--max-allowed-packet=64M", "--loose-feedback=OFF",
             // Apply with one thread, MariaDB's default. For small transactions, four threads use twice the CPU and reach half the speed
@@ -51,11 +51,11 @@ enum Arguments {
     }
 
     /// The server's file locations, and the options that make it reachable only by this node.
-    private static func pathsAndAccess(_ paths: ServerPaths) -> [String] {
+    private static func pathAndAccessOptions(_ paths: ServerPaths) -> [String] {
         [
-            "--datadir=\(paths.data)", "--tmpdir=\(paths.temporary)", "--socket=\(paths.socket)", "--pid-file=\(paths.pid)",
-            "--init-file=\(paths.accounts)",
-            "--secure-file-priv=\(paths.files)", "--skip-log-error", "--skip-networking", "--skip-grant-tables=0",
+            "--datadir=\(paths.dataDirectory)", "--tmpdir=\(paths.temporaryDirectory)", "--socket=\(paths.socket)", "--pid-file=\(paths.pidFile)",
+            "--init-file=\(paths.accountScriptFile)",
+            "--secure-file-priv=\(paths.secureFileDirectory)", "--skip-log-error", "--skip-networking", "--skip-grant-tables=0",
             // The node's statement gate restricts file reads to the files that the client's driver sends.
             "--local-infile=1",
             // The node passes on client addresses in PROXY headers. Without name resolution the server would treat every client as
@@ -66,15 +66,15 @@ enum Arguments {
         ]
     }
 
-    private static func encrypted(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
-        guard options.encryption != nil else { return ["--skip-ssl"] }
-        return ["--ssl-cert=\(paths.certificate)", "--ssl-key=\(paths.certificate)", "--ssl-ca=\(paths.authorities)"]
+    private static func tlsOptions(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {
+        guard options.tlsCredentials != nil else { return ["--skip-ssl"] }
+        return ["--ssl-cert=\(paths.certificateFile)", "--ssl-key=\(paths.certificateFile)", "--ssl-ca=\(paths.trustedCAsFile)"]
     }
 
-    private static func replicated(_ options: PrivateServerOptions) -> [String] {
+    private static func replicationOptions(_ options: PrivateServerOptions) -> [String] {
 
-        let recovery = options.rollsBack ? ["--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1"] : []
-        return recovery + options.required.map { "--\($0.name.replacing("_", with: "-"))=\($0.value)" } + [
+        let recovery = options.rollsBackWaitingCommits ? ["--init-rpl-role=SLAVE", "--rpl-semi-sync-slave-enabled=1"] : []
+        return recovery + options.requiredSettings.map { "--\($0.name.replacing("_", with: "-"))=\($0.value)" } + [
             "--server-id=\(options.serverID)", "--max-connections=\(options.connectionsMax)",
 
             // The node's journal is the durable copy of the relay log.
@@ -87,7 +87,7 @@ enum Arguments {
     }
 
     /// mariadbd runs as root only if `--user=root` is given explicitly.
-    private static func asRoot() -> [String] {
+    private static func runAsRootOption() -> [String] {
         geteuid() == 0 ? ["--user=root"] : []
     }
 }

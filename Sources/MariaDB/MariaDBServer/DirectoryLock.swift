@@ -7,12 +7,12 @@ final class DirectoryLock {
     private let descriptor: Int32
 
     init(_ paths: ServerPaths) throws(MariaDBServerError) {
-        let descriptor = try System.call("open", paths.lock) { open(paths.lock, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
+        let descriptor = try System.call("open", paths.lockFile) { open(paths.lockFile, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
         if flock(descriptor, LOCK_EX | LOCK_NB) != 0 {
             let code = errno
             close(descriptor)
-            if code == EWOULDBLOCK { throw .directoryInUse(paths.directory) }
-            throw .system(trying: "lock", path: paths.lock, code: code)
+            if code == EWOULDBLOCK { throw .directoryInUse(paths.nodeDirectory) }
+            throw .system(trying: "lock", path: paths.lockFile, code: code)
         }
         self.descriptor = descriptor
     }

@@ -26,21 +26,21 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
         case .directoryInUse(let path): "the data directory \(path) belongs to another running node; stop that one or choose another directory"
         case .noSpace(let path, let free, let needed):
             "\(path) has \(free) MiB free and a new database needs \(needed) MiB; free some space or choose another directory"
-        case .programMissing(let name): Self.missing(name)
+        case .programMissing(let name): Self.missingProgramMessage(name)
         case .socketDirectoryUnsafe(let path, let why):
             "the database's socket cannot be in \(path): \(why); remove it, or choose a data directory with a shorter path"
         case .unwritable(let what): "\(what) is empty or has a line break or a zero byte in it; correct it"
         case .accountsRefused(let line): "mariadbd refused to create the node's accounts: \(line)"
-        case .creationFailed(let how, let lines): "the database's files could not be created: mariadb-install-db \(how)" + Self.tail(lines)
-        case .startFailed(let how, let lines): "mariadbd does not start: it \(how)" + Self.tail(lines)
-        case .snapshotFailed(let program, let how, let lines): "the snapshot failed: \(program) \(how)" + Self.tail(lines)
+        case .creationFailed(let how, let lines): "the database's files could not be created: mariadb-install-db \(how)" + Self.logTailMessage(lines)
+        case .startFailed(let how, let lines): "mariadbd does not start: it \(how)" + Self.logTailMessage(lines)
+        case .snapshotFailed(let program, let how, let lines): "the snapshot failed: \(program) \(how)" + Self.logTailMessage(lines)
         case .snapshotUnusable(let why): "the snapshot can't be used: \(why)"
         case .system(let trying, let path, let code):
             "cannot \(trying) \(path): \(String(cString: strerror(code)))" + Self.advice(code)
         }
     }
 
-    private static func missing(_ name: String) -> String {
+    private static func missingProgramMessage(_ name: String) -> String {
         if ["mariadb-backup", "mbstream"].contains(name) {
             return
                 "\(name) was not found in PATH, \(ProgramSearch.standardDirectoriesText); install it with: apt-get install mariadb-backup (Debian, Ubuntu)"
@@ -54,7 +54,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
         return "\(name) was not found\(places); install it with: apt-get install mariadb-server-core (Debian, Ubuntu) or name it in \(key)"
     }
 
-    private static func tail(_ lines: [String]) -> String {
+    private static func logTailMessage(_ lines: [String]) -> String {
         guard !lines.isEmpty else { return "; it wrote nothing to its log" }
         let errors = lines.filter { $0.contains("[ERROR]") }
         let shown = errors.isEmpty ? lines : errors
@@ -79,7 +79,7 @@ package enum MariaDBServerError: Error, Sendable, Equatable, CustomStringConvert
 extension SystemThread {
     /// Runs `body` on a new thread. `failed` receives the error that it throws, or the failure to create the thread.
     static func run(failed: @escaping @Sendable (MariaDBServerError) -> Void, _ body: @escaping @Sendable () throws(MariaDBServerError) -> Void) {
-        let code = run {
+        let code = spawn {
             do throws(MariaDBServerError) { try body() } catch { failed(error) }
         }
         if let code { failed(.system(trying: "start", path: "a thread", code: code)) }

@@ -9,7 +9,7 @@ package enum OptionCheck {
     /// - Parameter program: the configured mariadbd, or nil to search the standard directories.
     /// - Throws: if mariadbd is missing or cannot be run.
     package static func errors(in settings: [ServerSetting], program: String?) throws(MariaDBServerError) -> [String] {
-        let program = try ProgramSearch.server(named: program)
+        let program = try ProgramSearch.findServer(named: program)
         let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(parent)/ddbnode-check-\(String(repeating: "X", count: 6))".utf8CString)
         guard let directory = mkdtemp(&template).map({ String(cString: $0) }) else {
@@ -23,11 +23,11 @@ package enum OptionCheck {
         let child = try ChildProcess(program, arguments, in: directory, output: help.descriptor, log: log)
         help.close()
         guard child.wait(stop: nil, untilMs: System.monotonicMs() + timeoutMs) == .exit else {
-            child.end(graceMs: 0)
+            child.terminate(graceMs: 0)
             throw .system(trying: "wait for", path: program, code: ETIMEDOUT)
         }
         let end = child.reap()
-        guard end != ChildProcess.success else { return [] }
+        guard end != ChildProcess.successDescription else { return [] }
         let errors = log.lastLinesUnredacted().compactMap { line in line.firstRange(of: "[ERROR] ").map { String(line[$0.upperBound...]) } }
         return errors.isEmpty ? ["mariadbd \(end)"] : errors
     }

@@ -17,12 +17,12 @@ package final class PrivateServer: Sendable {
         self.onEvent = onEvent
     }
 
-    deinit { stopRequest.make() }
+    deinit { stopRequest.signal() }
 
     /// Starts the server. Call it once: a second call finds the directory locked and reports a `failed` event.
     package func start() {
         let (options, stopRequest, onEvent) = (options, stopRequest, onEvent)
-        let started = SystemThread.run {
+        let started = SystemThread.spawn {
             var life = ServerSupervisor(options: options, stop: stopRequest, report: onEvent)
             life.run()
         }
@@ -33,10 +33,10 @@ package final class PrivateServer: Sendable {
     ///
     /// - Parameter killing: sends SIGKILL immediately. A clean shutdown would complete commits that are still waiting for other nodes.
     package func stop(killing: Bool = false) {
-        if killing { stopRequest.kill() }
-        stopRequest.make()
+        if killing { stopRequest.useSIGKILL() }
+        stopRequest.signal()
     }
 
     /// Disables restarts, because crash recovery would decide the outcome of commits that wait for a quorum. An exit reports `exited` and `stopped`.
-    package func neverRestart() { stopRequest.disableRestart() }
+    package func disableRestart() { stopRequest.disableRestart() }
 }

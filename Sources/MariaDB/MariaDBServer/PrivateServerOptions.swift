@@ -11,24 +11,24 @@ package struct ServerSetting: Sendable, Equatable {
         self.value = value
     }
 
-    private static let switches: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
+    private static let valuelessOptions: Set<String> = ["ansi", "safe_mode", "skip_host_cache"]
     /// These options determine the format of the data files, so the files must be created with them.
-    private static let fileFormat: Set<String> = [
+    private static let fileFormatOptions: Set<String> = [
         "innodb_page_size", "innodb_data_file_path", "innodb_undo_tablespaces", "innodb_checksum_algorithm",
         "lower_case_table_names",
     ]
 
     /// The name with underscores and without the `loose` prefix.
-    var plainName: String { String(name.replacing("-", with: "_").trimmingPrefix("loose_")) }
+    var normalizedName: String { String(name.replacing("-", with: "_").trimmingPrefix("loose_")) }
 
-    var affectsFileFormat: Bool { Self.fileFormat.contains(plainName) }
+    var affectsFileFormat: Bool { Self.fileFormatOptions.contains(normalizedName) }
 
     /// The setting on mariadbd's command line.
     var arguments: [String] {
         let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())
-        if Self.switches.contains(plainName) { return isOff ? [] : ["--\(name)"] }
+        if Self.valuelessOptions.contains(normalizedName) { return isOff ? [] : ["--\(name)"] }
         // With these prefixes, mariadbd treats every value except 0 as true.
-        if isOff, ["skip_", "disable_", "enable_"].contains(where: plainName.hasPrefix) { return ["--\(name)=0"] }
+        if isOff, ["skip_", "disable_", "enable_"].contains(where: normalizedName.hasPrefix) { return ["--\(name)=0"] }
         return ["--\(name)=\(value)"]
     }
 }
@@ -50,31 +50,31 @@ package struct ServerAccount: Sendable, Equatable {
 /// The configuration of a private server.
 package struct PrivateServerOptions: Sendable {
     /// The absolute path of the node's data directory. The server's files are in its `mariadb` subdirectory and its log is `mariadb.log`.
-    package var directory: String
+    package var dataDirectory: String
     /// Must be unique in the cluster and not 0.
     package var serverID: UInt32
     /// The settings that replication depends on. They override the operator's.
-    package var required: [ServerSetting]
+    package var requiredSettings: [ServerSetting]
     /// Makes crash recovery roll back unacknowledged commits and truncate the binlog. The server refuses to start if that is impossible.
-    package var rollsBack = false
+    package var rollsBackWaitingCommits = false
     /// The path or name of mariadbd, or nil to search the standard directories.
     package var program: String?
     /// The path or name of mariadb-install-db, or nil to search the standard directories.
     package var installProgram: String?
     /// The operator's options. The options that the node depends on override them.
-    package var extra: [ServerSetting] = []
+    package var operatorSettings: [ServerSetting] = []
     package var accounts: [ServerAccount] = []
     package var connectionsMax = 512
     /// The server's key and certificate, and its trusted CAs, as PEM, for accounts that require TLS. Nil disables TLS.
-    package var encryption: (identity: String, authorities: String)?
+    package var tlsCredentials: (identity: String, authorities: String)?
     /// Startup fails if the log does not grow for this long. While the log grows, as during crash recovery, startup may take up to an hour.
     package var startTimeoutMs: UInt64 = 60_000
     /// The time between SIGTERM and SIGKILL.
     package var stopTimeoutMs: UInt64 = 30_000
 
     package init(directory: String, serverID: UInt32, required: [ServerSetting]) {
-        self.directory = directory
+        self.dataDirectory = directory
         self.serverID = serverID
-        self.required = required
+        self.requiredSettings = required
     }
 }

@@ -5,7 +5,7 @@ struct RestartPolicy: Equatable {
     /// An exit after this much uptime resets the count of consecutive failures.
     static let healthyAfterMs: UInt64 = 60_000
     /// The number of start attempts for a server that has never been ready. Waiting is unlikely to fix such a failure.
-    static let firstStartsMax = 3
+    static let initialAttemptsMax = 3
 
     enum Decision: Equatable {
         case restart(inMs: UInt64)
@@ -20,9 +20,9 @@ struct RestartPolicy: Equatable {
     }
 
     /// - Parameter healthyMs: how long the server was ready in this run, or 0 if it never was.
-    mutating func ended(healthyMs: UInt64) -> Decision {
+    mutating func decideAfterExit(healthyMs: UInt64) -> Decision {
         failuresInARow = healthyMs >= Self.healthyAfterMs ? 1 : failuresInARow + 1
-        if !wasEverReady, failuresInARow >= Self.firstStartsMax { return .giveUp }
+        if !wasEverReady, failuresInARow >= Self.initialAttemptsMax { return .giveUp }
         let doublings = min(failuresInARow - 1, 16)
         return .restart(inMs: min(Self.firstDelayMs << UInt64(doublings), Self.delayMsMax))
     }

@@ -12,7 +12,7 @@ final class ServerLog {
     let descriptor: Int32
     private let path: String
     /// The offset at which this run's output begins.
-    private let start: Int
+    private let runStartOffset: Int
 
     init(path: String) throws(MariaDBServerError) {
         self.path = path
@@ -20,33 +20,33 @@ final class ServerLog {
             try System.call("rotate", path) { rename(path, path + ".1") }
         }
         descriptor = try System.call("open", path) { open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0o640) }
-        start = Self.size(path)
+        runStartOffset = Self.size(path)
     }
 
     deinit { close(descriptor) }
 
-    var bytes: Int { Self.size(path) }
+    var sizeBytes: Int { Self.size(path) }
 
     /// The last lines of this run, unredacted. They are for parsing and must not be displayed.
-    func lastLinesUnredacted() -> [String] { lines(from: max(start, bytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
+    func lastLinesUnredacted() -> [String] { lines(from: max(runStartOffset, sizeBytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
 
     /// The last lines of this run, with SQL statements and values redacted. `errorLines` and `initFileError` redact them too.
     func lastLines() -> [String] {
-        let offset = max(start, bytes - Self.tailBytesMax)
-        return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == start).suffix(Self.lastLinesMax)
+        let offset = max(runStartOffset, sizeBytes - Self.tailBytesMax)
+        return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == runStartOffset).suffix(Self.lastLinesMax)
             .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
     }
 
     /// The first error lines of this run.
     func errorLines() -> [String] {
-        lines(from: start).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessageRedactor.withoutValues($0) }
+        lines(from: runStartOffset).lazy.filter { $0.contains("ERROR") }.prefix(Self.lastLinesMax).map { ServerMessageRedactor.withoutValues($0) }
     }
 
     /// The error that aborted the `--init-file`, if any. The line starts with `ERROR: ` and a number, without a timestamp, and appears just
     /// before the server is ready.
     func initFileError() -> String? {
         let marker = "ERROR: "
-        return lines(from: max(start, bytes - Self.readBytesMax)).first { $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true }
+        return lines(from: max(runStartOffset, sizeBytes - Self.readBytesMax)).first { $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true }
             .map { ServerMessageRedactor.withoutValues($0) }
     }
 

@@ -18,7 +18,7 @@ package struct ServerLogin: Sendable {
     }
 
     /// Returns an option file for MariaDB's programs. On a command line, the password would be visible to every local user.
-    func file() throws(MariaDBServerError) -> String {
+    func optionFileText() throws(MariaDBServerError) -> String {
         let endpoint: [(String, String)] =
             switch address {
             case .socket(let path): [("socket", path), ("protocol", "socket")]
@@ -28,7 +28,7 @@ package struct ServerLogin: Sendable {
         var lines = "loose-ssl-verify-server-cert=0\n"
         for (name, value) in endpoint + [("user", user), ("password", password)] {
             guard ServerPaths.isSafeSingleLine(value) || value.isEmpty else { throw .unwritable(what: "the address or account of the database") }
-            lines += "\(name)=\(Quoting.text(value, in: "\""))\n"
+            lines += "\(name)=\(Quoting.stringLiteral(value, in: "\""))\n"
         }
         return ["mariadb-backup", "mariadb-dump", "client"].map { "[\($0)]\n\(lines)" }.joined()
     }

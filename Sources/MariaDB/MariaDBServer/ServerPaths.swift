@@ -3,37 +3,37 @@ import Glibc
 /// The paths of a private server's files, all derived from the node's data directory.
 struct ServerPaths {
     /// The longest path that fits in a Unix socket address (108 bytes including the terminating NUL).
-    static let socketBytesMax = 107
+    static let socketPathBytesMax = 107
 
-    let directory: String
-    let data: String
+    let nodeDirectory: String
+    let dataDirectory: String
     /// Holds the server's files during initialization. Renamed to `dataDirectory` when complete.
-    let creating: String
+    let initializationDirectory: String
     /// Holds a physical snapshot while it is received and prepared. Renamed to `dataDirectory` when complete.
-    let receiving: String
+    let incomingSnapshotDirectory: String
     /// The files that a snapshot replaced, kept until the server has started on the new ones.
-    let before: String
+    let replacedDataDirectory: String
     /// The temporary files and credentials of the programs that take or load a snapshot.
-    let copying: String
+    let snapshotWorkDirectory: String
     /// Holds a logical snapshot while it is received. Renamed to `spoolFile` when complete.
-    let spooling: String
-    let spool: String
+    let partialSpoolFile: String
+    let spoolFile: String
     /// Exists until the snapshot in `spoolFile` is fully loaded into the database.
-    let loading: String
+    let loadMarkerFile: String
     /// The file that records the origin of an external server's databases.
-    let origin: String
-    let log: String
+    let originFile: String
+    let logFile: String
     /// The output of the programs that take and restore snapshots.
-    let snapshotLog: String
-    let snapshotLock: String
-    let lock: String
-    let accounts: String
-    let certificate: String
-    let authorities: String
-    let files: String
+    let snapshotLogFile: String
+    let snapshotLockFile: String
+    let lockFile: String
+    let accountScriptFile: String
+    let certificateFile: String
+    let trustedCAsFile: String
+    let secureFileDirectory: String
     /// The directory for temporary tables. It is not `/tmp` because a starting mariadbd deletes all such files there, even other servers'.
-    let temporary: String
-    let pid: String
+    let temporaryDirectory: String
+    let pidFile: String
     let socket: String
     /// The socket's directory if the data directory's path is too long for a socket address. Nil if the socket is in the data directory.
     let socketDirectory: String?
@@ -41,40 +41,40 @@ struct ServerPaths {
     init(directory: String) throws(MariaDBServerError) {
         guard directory.hasPrefix("/") else { throw .directoryNotAbsolute(directory) }
         guard Self.isSafeSingleLine(directory) else { throw .unwritable(what: "the data directory's path") }
-        self.directory = directory
-        data = directory + "/mariadb"
-        creating = directory + "/mariadb.creating"
-        receiving = directory + "/mariadb.receiving"
-        before = directory + "/mariadb.before"
-        copying = directory + "/mariadb.copying"
-        spooling = directory + "/snapshot.sql.receiving"
-        spool = directory + "/snapshot.sql"
-        loading = directory + "/external.loading"
-        origin = directory + "/external.origin"
-        snapshotLog = directory + "/snapshot.log"
-        snapshotLock = directory + "/snapshot.lock"
-        log = directory + "/mariadb.log"
-        lock = directory + "/mariadb.lock"
-        accounts = directory + "/mariadb.accounts.sql"
-        certificate = directory + "/mariadb.certificate.pem"
-        authorities = directory + "/mariadb.authorities.pem"
-        files = directory + "/files"
-        temporary = directory + "/mariadb.tmp"
-        pid = data + "/mariadb.pid"
+        self.nodeDirectory = directory
+        dataDirectory = directory + "/mariadb"
+        initializationDirectory = directory + "/mariadb.creating"
+        incomingSnapshotDirectory = directory + "/mariadb.receiving"
+        replacedDataDirectory = directory + "/mariadb.before"
+        snapshotWorkDirectory = directory + "/mariadb.copying"
+        partialSpoolFile = directory + "/snapshot.sql.receiving"
+        spoolFile = directory + "/snapshot.sql"
+        loadMarkerFile = directory + "/external.loading"
+        originFile = directory + "/external.origin"
+        snapshotLogFile = directory + "/snapshot.log"
+        snapshotLockFile = directory + "/snapshot.lock"
+        logFile = directory + "/mariadb.log"
+        lockFile = directory + "/mariadb.lock"
+        accountScriptFile = directory + "/mariadb.accounts.sql"
+        certificateFile = directory + "/mariadb.certificate.pem"
+        trustedCAsFile = directory + "/mariadb.authorities.pem"
+        secureFileDirectory = directory + "/files"
+        temporaryDirectory = directory + "/mariadb.tmp"
+        pidFile = dataDirectory + "/mariadb.pid"
         let near = directory + "/mariadb.sock"
-        if near.utf8.count <= Self.socketBytesMax {
+        if near.utf8.count <= Self.socketPathBytesMax {
             socketDirectory = nil
             socket = near
         } else {
             let shared = "/tmp/ddbnode-\(geteuid())"
             socketDirectory = shared
-            socket = "\(shared)/\(String(Self.hash(directory), radix: 16)).sock"
+            socket = "\(shared)/\(String(Self.stableHash(directory), radix: 16)).sock"
         }
     }
 
-    func prepare() throws(MariaDBServerError) {
-        try System.makeDirectory(directory)
-        try System.makeDirectory(files)
+    func createDirectories() throws(MariaDBServerError) {
+        try System.makeDirectory(nodeDirectory)
+        try System.makeDirectory(secureFileDirectory)
         guard let socketDirectory else { return }
         try System.makeDirectory(socketDirectory)
         try Self.verifyPrivate(socketDirectory)
@@ -95,7 +95,7 @@ struct ServerPaths {
     }
 
     /// FNV-1a, which unlike the standard library's hashing is stable across runs.
-    private static func hash(_ text: String) -> UInt64 {
+    private static func stableHash(_ text: String) -> UInt64 {
         text.utf8.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 }
     }
 }

@@ -4,12 +4,12 @@ import Glibc
 struct ServerSupervisor {
     /// An upper bound for startup, far beyond any expected crash recovery.
     private static let startTimeoutMsMax: UInt64 = 3_600_000
-    private static let probeEveryMs: UInt64 = 25
+    private static let readyProbeIntervalMs: UInt64 = 25
 
     private(set) var options: PrivateServerOptions
-    let stop: StopRequest
-    let report: (ServerEvent) -> Void
-    private var restarts = RestartPolicy()
+    let stopRequest: StopRequest
+    let onEvent: (ServerEvent) -> Void
+    private var restartPolicy = RestartPolicy()
 
     /// How one run of the server ended.
     private enum RunEnd {
@@ -19,8 +19,8 @@ struct ServerSupervisor {
 
     init(options: PrivateServerOptions, stop: StopRequest, report: @escaping (ServerEvent) -> Void) {
         self.options = options
-        self.stop = stop
-        self.report = report
+        self.stopRequest = stop
+        self.onEvent = report
     }
 
     /// Returns after a stop was requested, the server has exited and the last event has been reported.
@@ -28,27 +28,27 @@ struct ServerSupervisor {
         do throws(MariaDBServerError) {
             try supervise()
         } catch {
-            report(.failed(error))
-            while !stop.wait(ms: 3_600_000) {}
+            onEvent(.failed(error))
+            while !stopRequest.wait(ms: 3_600_000) {}
         }
-        report(.stopped)
+        onEvent(.stopped)
     }
 
     private mutating func supervise() throws(MariaDBServerError) {
-        if stop.descriptor < 0 { throw .system(trying: "create", path: "an event descriptor", code: EMFILE) }
-        let paths = try ServerPaths(directory: options.directory)
-        try paths.prepare()
+        if stopRequest.descriptor < 0 { throw .system(trying: "create", path: "an event descriptor", code: EMFILE) }
+        let paths = try ServerPaths(directory: options.dataDirectory)
+        try paths.createDirectories()
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) { report(.orphanStopped(pid: pid)) }
-        try SnapshotFiles(paths).recover()
+        for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) { onEvent(.orphanStopped(pid: pid)) }
+        try SnapshotFiles(paths).recoverAfterCrash()
         while case .exited(let how, let lines, let healthyMs) = try runOnceToleratingErrors(paths) {
-            guard case .restart(let inMs) = restarts.ended(healthyMs: healthyMs) else { throw .startFailed(how: how, lastLogLines: lines) }
-            let isLast = stop.isLast
-            report(
+            guard case .restart(let inMs) = restartPolicy.decideAfterExit(healthyMs: healthyMs) else { throw .startFailed(how: how, lastLogLines: lines) }
+            let isLast = stopRequest.isRestartDisabled
+            onEvent(
                 .exited(
-                    ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restarts.failuresInARow)))
-            if isLast || stop.wait(ms: inMs) { return }
+                    ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restartPolicy.failuresInARow)))
+            if isLast || stopRequest.wait(ms: inMs) { return }
         }
     }
 
@@ -57,37 +57,37 @@ struct ServerSupervisor {
         do throws(MariaDBServerError) {
             return try runOnce(paths)
         } catch {
-            guard restarts.wasEverReady else { throw error }
+            guard restartPolicy.wasEverReady else { throw error }
             return .exited(how: "could not be started again: \(error)", lastLogLines: [], healthyMs: 0)
         }
     }
 
     private mutating func runOnce(_ paths: ServerPaths) throws(MariaDBServerError) -> RunEnd {
-        let log = try ServerLog(path: paths.log)
-        try System.removeTree(paths.temporary)
-        try System.makeDirectory(paths.temporary)
-        guard try create(paths, log) else { return .stopped }
-        let program = try ProgramSearch.server(named: options.program)
-        let arguments = try Arguments.server(options, paths)
-        try System.writePrivate(paths.accounts, AccountScript.text(for: options.accounts))
-        if let encryption = options.encryption {
-            try System.writePrivate(paths.certificate, encryption.identity)
-            try System.writePrivate(paths.authorities, encryption.authorities)
+        let log = try ServerLog(path: paths.logFile)
+        try System.removeTree(paths.temporaryDirectory)
+        try System.makeDirectory(paths.temporaryDirectory)
+        guard try initializeFilesIfMissing(paths, log) else { return .stopped }
+        let program = try ProgramSearch.findServer(named: options.program)
+        let arguments = try Arguments.forServer(options, paths)
+        try System.writeOwnerOnlyFile(paths.accountScriptFile, AccountScript.text(for: options.accounts))
+        if let encryption = options.tlsCredentials {
+            try System.writeOwnerOnlyFile(paths.certificateFile, encryption.identity)
+            try System.writeOwnerOnlyFile(paths.trustedCAsFile, encryption.authorities)
         }
         // The server has read these files by the time it accepts connections.
-        let secrets = [paths.accounts, paths.certificate, paths.authorities]
+        let secrets = [paths.accountScriptFile, paths.certificateFile, paths.trustedCAsFile]
         // Also remove the socket of a killed server, which would make the server appear to be running.
         defer { for path in secrets + [paths.socket] { unlink(path) } }
         unlink(paths.socket)
-        let child = try ChildProcess(program, arguments, in: paths.data, log: log)
-        report(.starting(pid: child.pid))
+        let child = try ChildProcess(program, arguments, in: paths.dataDirectory, log: log)
+        onEvent(.starting(pid: child.pid))
         switch waitUntilReady(child, paths, log) {
         // SIGTERM during startup makes mariadbd hang permanently. No client has connected yet, so SIGKILL loses nothing.
         case .stop:
-            child.end(graceMs: 0)
+            child.terminate(graceMs: 0)
             return .stopped
         case .timeout:
-            child.end(graceMs: 0)
+            child.terminate(graceMs: 0)
             return .exited(how: "did not accept connections in time and was stopped", lastLogLines: log.lastLines(), healthyMs: 0)
         case .exit:
             return .exited(how: child.reap(), lastLogLines: log.lastLines(), healthyMs: 0)
@@ -98,32 +98,32 @@ struct ServerSupervisor {
     }
 
     /// Initializes the server's files if they are missing. Returns false if a stop was requested.
-    private func create(_ paths: ServerPaths, _ log: ServerLog) throws(MariaDBServerError) -> Bool {
+    private func initializeFilesIfMissing(_ paths: ServerPaths, _ log: ServerLog) throws(MariaDBServerError) -> Bool {
         let files = ServerFiles(paths: paths)
         try files.removeIncomplete()
-        if files.exist { return !stop.isRequested }
+        if files.isInitialized { return !stopRequest.isRequested }
         // Check for mariadbd first, because the installer would otherwise fail with its own error message.
-        _ = try ProgramSearch.server(named: options.program)
-        let installer = try ProgramSearch.installer(named: options.installProgram)
-        report(.creating)
-        return try files.create(installer: installer, options.extra, log: log, stop: stop)
+        _ = try ProgramSearch.findServer(named: options.program)
+        let installer = try ProgramSearch.findInstaller(named: options.installProgram)
+        onEvent(.creating)
+        return try files.create(installer: installer, options.operatorSettings, log: log, stop: stopRequest)
     }
 
-    private enum Start {
+    private enum StartOutcome {
         case ready(version: String)
         case exit, stop, timeout
     }
 
     /// Waits for the handshake. The timeout restarts whenever the log grows, which usually means that crash recovery is in progress.
-    private func waitUntilReady(_ child: ChildProcess, _ paths: ServerPaths, _ log: ServerLog) -> Start {
+    private func waitUntilReady(_ child: ChildProcess, _ paths: ServerPaths, _ log: ServerLog) -> StartOutcome {
         let begin = System.monotonicMs()
         var lastGrowth = begin
-        var bytes = log.bytes
+        var bytes = log.sizeBytes
         var connection: Int32?
         defer { if let connection { close(connection) } }
         while true {
             if connection == nil { connection = Greeting.connect(to: paths.socket) }
-            switch child.wait(stop: stop, readable: connection ?? -1, untilMs: System.monotonicMs() + Self.probeEveryMs) {
+            switch child.wait(stop: stopRequest, readable: connection ?? -1, untilMs: System.monotonicMs() + Self.readyProbeIntervalMs) {
             case .exit: return .exit
             case .stop: return .stop
             case .readable:
@@ -131,12 +131,12 @@ struct ServerSupervisor {
                     if let version = Greeting.version(from: open) { return .ready(version: version) }
                     close(open)
                     connection = nil
-                    if stop.wait(ms: Self.probeEveryMs) { return .stop }
+                    if stopRequest.wait(ms: Self.readyProbeIntervalMs) { return .stop }
                 }
             case .timeout: break
             }
             let now = System.monotonicMs()
-            if log.bytes != bytes { (bytes, lastGrowth) = (log.bytes, now) }
+            if log.sizeBytes != bytes { (bytes, lastGrowth) = (log.sizeBytes, now) }
             if now - lastGrowth > options.startTimeoutMs || now - begin > Self.startTimeoutMsMax { return .timeout }
         }
     }
@@ -145,22 +145,22 @@ struct ServerSupervisor {
         _ child: ChildProcess, _ version: String, _ paths: ServerPaths, _ log: ServerLog
     ) throws(MariaDBServerError) -> RunEnd {
         if let line = log.initFileError() {
-            child.end(graceMs: options.stopTimeoutMs)
+            child.terminate(graceMs: options.stopTimeoutMs)
             throw .accountsRefused(line)
         }
-        restarts.becameReady()
+        restartPolicy.becameReady()
         // The rollback is done, so turn it off for restarts.
         // After a later crash, that recovery mode could find other transactions and refuse to start.
-        options.rollsBack = false
-        report(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
+        options.rollsBackWaitingCommits = false
+        onEvent(.ready(RunningServer(socket: paths.socket, pid: child.pid, version: version)))
         let since = System.monotonicMs()
         while true {
-            switch child.wait(stop: stop, untilMs: .max) {
+            switch child.wait(stop: stopRequest, untilMs: .max) {
             case .exit:
                 let how = child.reap()
                 return .exited(how: how, lastLogLines: log.lastLines(), healthyMs: System.monotonicMs() - since)
             case .stop:
-                child.end(graceMs: stop.isKill ? 0 : options.stopTimeoutMs)
+                child.terminate(graceMs: stopRequest.usesSIGKILL ? 0 : options.stopTimeoutMs)
                 return .stopped
             case .readable, .timeout: continue
             }

@@ -4,12 +4,12 @@
 package struct GTID: Hashable, Sendable, CustomStringConvertible {
     package let domain: UInt32
     /// The `server_id` of the node that wrote it.
-    package let server: UInt32
+    package let serverID: UInt32
     package let sequence: UInt64
 
     package init(domain: UInt32, server: UInt32, sequence: UInt64) {
         self.domain = domain
-        self.server = server
+        self.serverID = server
         self.sequence = sequence
     }
 
@@ -44,5 +44,5 @@ package struct GTID: Hashable, Sendable, CustomStringConvertible {
         self.init(domain: domain, server: server, sequence: numbers.2)
     }
 
-    package var description: String { "\(domain)-\(server)-\(sequence)" }
+    package var description: String { "\(domain)-\(serverID)-\(sequence)" }
 }

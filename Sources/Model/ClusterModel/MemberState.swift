@@ -5,11 +5,11 @@ package enum MemberState: Hashable, Sendable, CustomStringConvertible {
     /// A state that this release does not know, reported by a node that runs a newer one.
     case other(String)
 
-    private static let known: [MemberState] = [
+    private static let knownStates: [MemberState] = [
         .serving, .starting, .stopping, .removed, .streaming, .catchingUp, .voting, .away, .unknown, .joining, .rejoining, .takingOver,
         .applyFailed, .takingSnapshot, .needsSnapshot, .refused, .journalFailed, .databaseDown, .databaseFailed, .databaseSilent, .diskFull,
     ]
-    private static let byName: [String: MemberState] = Dictionary(uniqueKeysWithValues: known.map { ($0.description, $0) })
+    private static let byName: [String: MemberState] = Dictionary(uniqueKeysWithValues: knownStates.map { ($0.description, $0) })
 
     package init(name: String) { self = Self.byName[name] ?? .other(name) }
 

@@ -3,7 +3,7 @@ package enum NodeEndpoint: Hashable, Sendable, CustomStringConvertible {
     /// A TCP address. The node may require authentication.
     case address(NodeAddress)
     /// The data directory of a local node. Only the node's user and root can open the socket in it, so no login is required.
-    case folder(String)
+    case dataDirectory(String)
 
     /// The name of the Unix socket in the data directory.
     package static let socketName = "node.sock"
@@ -11,7 +11,7 @@ package enum NodeEndpoint: Hashable, Sendable, CustomStringConvertible {
     /// Parses `host:port`, or a directory path, which must contain a slash. Returns nil for anything else.
     package init?(_ text: String) {
         if text.contains("/") {
-            self = .folder(text)
+            self = .dataDirectory(text)
         } else {
             guard let address = NodeAddress(text), address.port > 0 else { return nil }
             self = .address(address)
@@ -21,7 +21,7 @@ package enum NodeEndpoint: Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch self {
         case .address(let address): address.description
-        case .folder(let path): path
+        case .dataDirectory(let path): path
         }
     }
 }

@@ -6,7 +6,7 @@ package struct NodeID: RawRepresentable, Hashable, Sendable, Comparable, CustomS
 
     /// The highest ID that can be assigned to a node.
     package static let max = NodeID(254)
-    package static let unnamed = NodeID(255)
+    package static let unassigned = NodeID(255)
 
     /// Returns nil if the value is outside 1...255.
     package init?(rawValue: UInt32) {

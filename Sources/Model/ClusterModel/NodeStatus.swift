@@ -5,20 +5,20 @@ package struct NodeStatus: Hashable, Sendable {
     /// The address that clients connect to.
     package var address: String
     package var state: MemberState
-    package var received: Position
-    package var applied: Position
+    package var receivedPosition: Position
+    package var appliedPosition: Position
     /// The node's replication lag, measured by the master's clock, or nil if it is unknown.
     package var lagMs: Int?
     /// The time since the node was last heard from: 0 for the reporting node, and nil if there was no contact since the master started.
     package var lastSeenMs: Int?
 
     /// A replication lag above this is reported as a health problem. The example Prometheus alert has the same threshold.
-    package static let lagMsMax = 10_000
+    package static let healthyLagMsMax = 10_000
 
     /// A message for the operator if the node is not working normally or lags too far, and otherwise nil.
-    package var problem: String? {
+    package var healthProblem: String? {
         guard state.isWorking else { return "Node \(id) at \(address) is \(state)." }
-        return lagMs.flatMap { $0 > Self.lagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }
+        return lagMs.flatMap { $0 > Self.healthyLagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }
     }
 
     package init(
@@ -28,8 +28,8 @@ package struct NodeStatus: Hashable, Sendable {
         self.role = role
         self.address = address
         self.state = state
-        self.received = received
-        self.applied = applied
+        self.receivedPosition = received
+        self.appliedPosition = applied
         self.lagMs = lagMs
         self.lastSeenMs = lastSeenMs
     }

@@ -40,7 +40,7 @@ package enum ProtocolErrorCode: String, CaseIterable, Sendable {
     case shuttingDown = "SHUTTING-DOWN"
 
     /// The five-character SQLSTATE. It matches MariaDB's where MariaDB has an equivalent error.
-    package var state: String {
+    package var sqlState: String {
         switch self {
         case .lineTooLong, .badRequest, .unknownCommand, .unknownNode: "42000"
         case .dropRefused, .databaseRefused, .adminRefused, .nodeOwned, .filesRefused, .multiRefused, .unknownStatement, .dynamicRefused,
@@ -62,7 +62,7 @@ package enum ProtocolErrorCode: String, CaseIterable, Sendable {
     }
 
     /// The one-line description in the manual.
-    package var meaning: String {
+    package var manualDescription: String {
         switch self {
         case .lineTooLong: "The request exceeds `limits.lineBytes`. It was skipped, and the connection stays open."
         case .badRequest: "The request is malformed or not allowed here. The message gives the correct form."

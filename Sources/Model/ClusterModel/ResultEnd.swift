@@ -1,27 +1,27 @@
 /// The status that ends a result set, or a statement that returns no rows. Every layer from the database to the client uses this type.
 package struct ResultEnd: Equatable, Sendable {
     /// The number of affected rows. Zero for a result set.
-    package var affected: UInt64
+    package var affectedRows: UInt64
     /// The first AUTO_INCREMENT value that the statement generated, or 0 if it generated none.
     package var insertID: UInt64
-    package var warnings: UInt64
+    package var warningCount: UInt64
     /// The flags that the database sent. Nil if the node made the reply itself.
     package var status: ServerStatus?
     /// The server's summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
-    package var info: [UInt8]
+    package var infoMessage: [UInt8]
     /// The log position of the statement's commit. For a read, it is set to the node's applied position before the client gets the reply.
     package var position: Position?
     /// The raw session tracking data of the server's packet.
-    package var session: [UInt8]
+    package var sessionTrackingData: [UInt8]
     /// Whether the server reported a change of session state.
-    package var changedSession: Bool
-    package var more: Bool
+    package var hasSessionChanged: Bool
+    package var hasMoreResults: Bool
 
     package init(
         affected: UInt64 = 0, insertID: UInt64 = 0, warnings: UInt64 = 0, status: ServerStatus? = nil, info: [UInt8] = [],
         position: Position? = nil, session: [UInt8] = [], changedSession: Bool = false, more: Bool = false
     ) {
-        (self.affected, self.insertID, self.warnings, self.status, self.info) = (affected, insertID, warnings, status, info)
-        (self.position, self.session, self.changedSession, self.more) = (position, session, changedSession, more)
+        (self.affectedRows, self.insertID, self.warningCount, self.status, self.infoMessage) = (affected, insertID, warnings, status, info)
+        (self.position, self.sessionTrackingData, self.hasSessionChanged, self.hasMoreResults) = (position, session, changedSession, more)
     }
 }

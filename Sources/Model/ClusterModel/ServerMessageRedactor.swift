@@ -6,7 +6,7 @@ package enum ServerMessageRedactor {
         "range in '",
     ].map { Array($0.utf8) }
     /// The line that MariaDB's client prints before and after a failed statement.
-    private static let fence = "--------------"
+    private static let statementSeparatorLine = "--------------"
 
     /// Truncates the message at the first statement or value. The value's end cannot be found, because quotes inside it are not escaped.
     package static func withoutValues(_ message: String) -> String {
@@ -22,7 +22,7 @@ package enum ServerMessageRedactor {
         return lines.compactMap { line in
             if isWithin, !beginsMessage(line) { return nil }
             let redacted = withoutValues(line)
-            isWithin = redacted != line || line == fence
+            isWithin = redacted != line || line == statementSeparatorLine
             return redacted
         }
     }

@@ -7,18 +7,18 @@ package struct TransactionID: Hashable, Sendable, CustomStringConvertible {
 
     /// Returns nil if the text is not a valid ID.
     package init?(_ text: String) {
-        guard (1...Self.bytesMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.allows) else { return nil }
+        guard (1...Self.bytesMax).contains(text.utf8.count), text.utf8.allSatisfy(Self.isAllowedByte) else { return nil }
         description = text
     }
 
-    package static func new(prefix: StaticString) -> TransactionID {
+    package static func makeRandom(prefix: StaticString) -> TransactionID {
         let random = [UInt64.random(in: 0...UInt64.max), .random(in: 0...UInt64.max)].map { String($0, radix: 36) }
         return TransactionID(unchecked: "\(prefix)-\(random[0])-\(random[1])")
     }
 
     private init(unchecked text: String) { description = text }
 
-    private static func allows(_ byte: UInt8) -> Bool {
+    private static func isAllowedByte(_ byte: UInt8) -> Bool {
         switch byte {
         case UInt8(ascii: "A")...UInt8(ascii: "Z"), UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "0")...UInt8(ascii: "9"): true
         case UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: ":"), UInt8(ascii: "-"): true

@@ -13,21 +13,21 @@ package struct VerifyScope: Equatable, Sendable {
     /// Parses `database` or `database.table`. A name may be quoted with backticks, with embedded ones doubled. Returns nil for anything else.
     package init?(_ text: String) {
         var rest = text.unicodeScalars[...]
-        guard let database = Self.name(&rest) else { return nil }
+        guard let database = Self.parseIdentifier(&rest) else { return nil }
         self.database = database
         guard !rest.isEmpty else {
             table = nil
             return
         }
-        guard rest.removeFirst() == ".", let table = Self.name(&rest), rest.isEmpty else { return nil }
+        guard rest.removeFirst() == ".", let table = Self.parseIdentifier(&rest), rest.isEmpty else { return nil }
         self.table = table
     }
 
     /// The scope as GRANT names it.
-    package var grantTarget: String { database.map { "\(Quoting.name($0)).\(table.map { Quoting.name($0) } ?? "*")" } ?? "*.*" }
+    package var grantTarget: String { database.map { "\(Quoting.identifier($0)).\(table.map { Quoting.identifier($0) } ?? "*")" } ?? "*.*" }
     package var displayName: String { database == nil ? "every database" : grantTarget }
 
-    private static func name(_ rest: inout Substring.UnicodeScalarView) -> String? {
+    private static func parseIdentifier(_ rest: inout Substring.UnicodeScalarView) -> String? {
         guard rest.first == "`" else {
             let name = rest.prefix { $0 != "." && $0 != "`" && !$0.properties.isWhitespace }
             rest = rest[name.endIndex...]

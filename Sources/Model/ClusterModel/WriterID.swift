@@ -22,18 +22,18 @@ package struct WriterID: Hashable, Sendable {
         self.init(epoch: Epoch(rawValue: UInt64(server >> 8) + 1), node: node)
     }
 
-    package var server: UInt32 { UInt32(epoch.rawValue - 1) << 8 | node.rawValue }
+    package var serverID: UInt32 { UInt32(epoch.rawValue - 1) << 8 | node.rawValue }
 
     /// The lowest `server_id` reserved for databases that are not the master. Their own writes are not part of the cluster's log.
-    package static let idleFirst: UInt32 = 0xffff_ff00
+    package static let firstNonMasterServerID: UInt32 = 0xffff_ff00
 
     /// The `server_id` of a slave's database. MariaDB skips events with its own `server_id`, so a slave needs one that no master ever uses.
-    package static func idle(_ node: NodeID) -> UInt32 { idleFirst | (node.rawValue & 0xff) }
+    package static func nonMasterServerID(_ node: NodeID) -> UInt32 { firstNonMasterServerID | (node.rawValue & 0xff) }
 }
 
 extension GTID {
     /// The master that wrote the transaction, or nil if no cluster master wrote it.
-    package var writer: WriterID? { WriterID(server: server) }
+    package var writer: WriterID? { WriterID(server: serverID) }
 
     /// The epoch in which the transaction was written, or the first epoch if no cluster master wrote it.
     package var epoch: Epoch { writer?.epoch ?? .first }

@@ -5,7 +5,7 @@ package import EventLoop
 /// The operations that a master, a slave and a witness have in common. `NodeRole` says which of them a node is.
 @LoopActor package protocol ActiveRole: AnyObject {
     /// The role that determines which statements clients may run.
-    var role: Role { get }
+    var statementRole: Role { get }
 
     /// Configures the database for the role. `done` receives an error message, or nil once clients may be served.
     func databaseIsUp(_ done: @escaping @LoopActor (String?) -> Void)

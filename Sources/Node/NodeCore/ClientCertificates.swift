@@ -13,55 +13,55 @@ package enum ClientCertificates {
     }
 
     /// The node warns when its certificate expires within this time.
-    package static let warningSeconds = 30 * 86400
-    private static let bytesMax = 1 << 20
-    private static let madeCertificate = "certificate.pem"
-    private static let madeKey = "certificate.key"
+    package static let expiryWarningSeconds = 30 * 86400
+    private static let fileBytesMax = 1 << 20
+    private static let generatedCertificateFile = "certificate.pem"
+    private static let generatedKeyFile = "certificate.key"
 
     /// Returns nil if TLS for clients is off.
     /// - Parameters:
     ///   - folder: the data directory, which stores the generated certificate.
     ///   - address: the node's advertised address.
     package static func load(_ settings: TLSSettings, in folder: String, address: String) throws(Problem) -> ClientTLS? {
-        guard settings.clients != .off else { return nil }
+        guard settings.clientEncryption != .off else { return nil }
         let identity: TLSIdentity
-        if let certificate = settings.certificate, let key = settings.key {
-            guard !isOpenToAll(key) else { throw Problem(description: "tls.key: all users can read \(key): chmod 640 it, and make a new one") }
+        if let certificate = settings.certificatePath, let key = settings.keyPath {
+            guard !isWorldReadable(key) else { throw Problem(description: "tls.key: all users can read \(key): chmod 640 it, and make a new one") }
             identity = TLSIdentity(key: try read(key, "tls.key"), certificates: try read(certificate, "tls.certificate"))
         } else {
-            identity = try own(in: folder, address)
+            identity = try loadOrGenerateIdentity(in: folder, address)
         }
         var clients = ClientTLS(identity: identity)
-        clients.authorities = try settings.authorities.map { (path) throws(Problem) in try read(path, "tls.authorities") }
-        clients.revocations = try settings.revocations.map { (path) throws(Problem) in try read(path, "tls.revocations") }
-        clients.minimum = settings.version == .tls13 ? .tls13 : .tls12
-        (clients.ciphers, clients.groups) = (settings.ciphers, settings.groups)
-        clients.isRequired = settings.clients == .require
+        clients.caCertificates = try settings.caCertificatesPath.map { (path) throws(Problem) in try read(path, "tls.authorities") }
+        clients.revocationLists = try settings.revocationListsPath.map { (path) throws(Problem) in try read(path, "tls.revocations") }
+        clients.minimumVersion = settings.minimumVersion == .tls13 ? .tls13 : .tls12
+        (clients.ciphers, clients.keyExchangeGroups) = (settings.ciphers, settings.keyExchangeGroups)
+        clients.isRequired = settings.clientEncryption == .require
         return clients
     }
 
     private static func read(_ path: String, _ setting: String) throws(Problem) -> [UInt8] {
         do throws(SystemError) {
-            if let bytes = try FileIO.readAll(path, bytesMax: bytesMax) { return bytes }
+            if let bytes = try FileIO.readAll(path, bytesMax: fileBytesMax) { return bytes }
         } catch {
             throw Problem(description: "\(setting): \(path) can't be read: \(error.reason)")
         }
         throw Problem(description: "\(setting): there is no file \(path)")
     }
 
-    private static func isOpenToAll(_ path: String) -> Bool {
+    private static func isWorldReadable(_ path: String) -> Bool {
         var status = stat()
         return stat(path, &status) == 0 && status.st_mode & 0o004 != 0
     }
 
     /// Returns the generated certificate. It is stored so that clients can keep trusting it, and regenerated if either file is missing.
-    private static func own(in folder: String, _ address: String) throws(Problem) -> TLSIdentity {
-        let (certificate, key) = ("\(folder)/\(madeCertificate)", "\(folder)/\(madeKey)")
+    private static func loadOrGenerateIdentity(in folder: String, _ address: String) throws(Problem) -> TLSIdentity {
+        let (certificate, key) = ("\(folder)/\(generatedCertificateFile)", "\(folder)/\(generatedKeyFile)")
         do {
             if let kept = try TextFile.read(key), let shown = try TextFile.read(certificate) {
                 return TLSIdentity(key: Array(kept.utf8), certificates: Array(shown.utf8))
             }
-            let made = try TLSIdentity.make("ddbnode", .server(names(address)))
+            let made = try TLSIdentity.generate("ddbnode", .server(subjectAltNames(address)))
             try TextFile.replace(key, with: String(decoding: made.key, as: UTF8.self))
             try TextFile.replace(certificate, with: String(decoding: made.certificates, as: UTF8.self))
             return made
@@ -71,7 +71,7 @@ package enum ClientCertificates {
     }
 
     /// Returns the host names and addresses by which clients may reach the node.
-    private static func names(_ address: String) -> [String] {
+    private static func subjectAltNames(_ address: String) -> [String] {
         var name = [CChar](repeating: 0, count: 256)
         let own = gethostname(&name, name.count - 1) == 0 ? String(decoding: name.prefix { $0 != 0 }.map(UInt8.init(bitPattern:)), as: UTF8.self) : ""
         let all = ["localhost", "127.0.0.1", "::1", NodeAddress(address)?.host ?? "", own]

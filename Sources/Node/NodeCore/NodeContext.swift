@@ -19,50 +19,50 @@ package import Telemetry
     package private(set) var settings: NodeSettings
     package let directory: NodeDirectory
     /// The address at which clients and other nodes reach this node.
-    package let address: String
+    package let advertisedAddress: String
     package var membership: Membership
     package let encryption: Encryption
     package let database: LocalDatabase
     package let replicationLog: ReplicationLog
     package var isStopping = false
     /// The MariaDB settings that must be equal on all nodes. Empty until the database has started for the first time.
-    package var layout: [String: String] = [:]
-    package var measures = NodeCounters()
+    package var clusterWideServerSettings: [String: String] = [:]
+    package var counters = NodeCounters()
     /// The certificate chain presented to clients, as PEM. Nil until it is loaded.
-    private var certificates: [UInt8]?
-    private var certificateWarning: String?
+    private var certificateChainPEM: [UInt8]?
+    private var lastCertificateWarning: String?
 
     package init(_ loop: EventLoop, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog) throws(MembershipFileError) {
         self.loop = loop
         self.log = log
         self.settings = settings
         self.directory = directory
-        self.address = address
-        membership = try Membership(path: directory.path + "/members", own: directory.identity(settings), isExpected: directory.state.isListed)
+        self.advertisedAddress = address
+        membership = try Membership(path: directory.path + "/members", own: directory.identity(settings), isExpected: directory.state.hasMemberList)
         database = LocalDatabase(loop, settings, directory: directory.path)
         replicationLog = ReplicationLog(loop, directory, database, settings.replication, log: log)
-        encryption = Encryption(settings.cluster.secrets, isRequired: settings.tls.nodes == .require)
+        encryption = Encryption(settings.cluster.secrets, isRequired: settings.tls.nodeEncryption == .require)
     }
 
     /// The node's ID, or a placeholder until the master assigns one.
-    package var id: NodeID { directory.state.id ?? settings.id ?? .unnamed }
+    package var id: NodeID { directory.state.id ?? settings.id ?? .unassigned }
 
     package var isWitness: Bool { settings.role == .witness }
 
     /// The address and account for the node's own database connections. Nil while the database is down.
-    package var administrator: DatabaseTarget? { database.administrator }
-    package var applied: AppliedPosition { database.applied }
+    package var adminTarget: DatabaseTarget? { database.administratorTarget }
+    package var appliedPosition: AppliedPosition { database.appliedPosition }
     package var probe: DatabaseProbe { database.probe }
 
     /// Returns the handshake frame for a new connection to another node. Its authentication proof is still empty.
-    package func hello() throws -> Frame.Hello {
+    package func makeHelloFrame() throws -> Frame.Hello {
         Frame.Hello(
-            cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: address,
-            nonce: Frame.Hello.nonce(try Digests.random(32)), proof: [], isWitness: isWitness)
+            cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: advertisedAddress,
+            nonce: Frame.Hello.nonce(try Digests.randomBytes(32)), proof: [], isWitness: isWitness)
     }
 
     /// Whether nodes authenticate each other with a shared secret.
-    package var hasSecret: Bool { !encryption.secrets.isEmpty }
+    package var hasClusterSecret: Bool { !encryption.validSecrets.isEmpty }
 
     /// Returns the credentials for an outgoing connection to `address`.
     package func linkIdentity(to address: String) -> LinkIdentity { linkIdentity(by: encryption.secret(to: address)) }
@@ -72,29 +72,29 @@ package import Telemetry
     private func linkIdentity(by secret: [UInt8]?) -> LinkIdentity {
         LinkIdentity(
             cluster: settings.cluster.name, uuid: directory.state.uuid,
-            prove: secret.map { key in { @Sendable in Digests.hmacSHA256(key: key, $0) } }, equal: Digests.equal)
+            prove: secret.map { key in { @Sendable in Digests.hmacSHA256(key: key, $0) } }, equal: Digests.constantTimeEquals)
     }
 
     /// Whether the cluster elects its master automatically, according to this node's settings and member list.
-    package var hasAutomaticFailover: Bool { electionRules.elects(membership.configuration) }
+    package var hasAutomaticFailover: Bool { electionRules.allowsElections(membership.configuration) }
 
     package var electionRules: ElectionRules {
         let acks = settings.replication.acks
         return ElectionRules(
             isAutomatic: settings.failover.mode == .automatic && settings.database.mode == .private, mayLoseWrites: settings.failover.mayLoseWrites,
-            copies: { acks.copies(voters: $0) })
+            copies: { acks.requiredCopies(voters: $0) })
     }
 
     /// With automatic failover, keeps a crashed database down. Its crash recovery could otherwise commit transactions that lack a quorum.
-    package func neverRestartDatabase() { if hasAutomaticFailover { database.server?.neverRestart() } }
+    package func neverRestartDatabase() { if hasAutomaticFailover { database.server?.disableRestart() } }
 
     /// Encrypts an outgoing connection to another node.
-    package func secure(_ channel: Channel, to address: String) { encryption.secure(channel, to: address) }
+    package func startEncryption(_ channel: Channel, to address: String) { encryption.startTLS(channel, to: address) }
     /// Whether this channel meets the encryption requirements for traffic between nodes.
-    package func admits(_ channel: Channel) -> Bool { encryption.admits(channel) }
+    package func meetsTLSRequirement(_ channel: Channel) -> Bool { encryption.allowsNodeConnection(channel) }
 
     /// While this is true, a waiting commit must not be interrupted, because the database would then complete it without a quorum.
-    package var commitsWait: Bool { applied.limit != nil }
+    package var commitsWaitForQuorum: Bool { appliedPosition.quorumLimit != nil }
 
     /// The values that must match this node's entry in the member list.
     package var identity: NodeIdentity { directory.identity(settings) }
@@ -104,39 +104,39 @@ package import Telemetry
         let before = settings.cluster
         settings.reload(from: new)
         replicationLog.settings = settings.replication
-        probe.silentAfterMs = new.failover.silentDatabaseMs
+        probe.silentAfterMs = new.failover.activeDatabaseTimeoutMs
         guard settings.cluster != before else { return }
-        encryption.use(settings.cluster.secrets, isRequired: settings.tls.nodes == .require)
-        log.record("the cluster's secret was changed", ["former": settings.cluster.formerSecretFile == nil ? "refused" : "accepted, too"])
+        encryption.setSecrets(settings.cluster.secrets, isRequired: settings.tls.nodeEncryption == .require)
+        log.logAndAudit("the cluster's secret was changed", ["former": settings.cluster.formerSecretFile == nil ? "refused" : "accepted, too"])
     }
 
     /// Loads the certificate for new client connections. If the new certificate is unusable, the previous one stays in use.
     package func loadCertificates(_ settings: TLSSettings) throws(ClientCertificates.Problem) {
-        let clients = try ClientCertificates.load(settings, in: directory.path, address: address)
-        do throws(TransportError) { try encryption.serve(clients) } catch {
+        let clients = try ClientCertificates.load(settings, in: directory.path, address: advertisedAddress)
+        do throws(TransportError) { try encryption.setClientTLS(clients) } catch {
             throw ClientCertificates.Problem(description: "TLS for clients can't be set up: \(error); see the settings below \"tls\"")
         }
-        if let former = certificates, former != clients?.identity.certificates ?? [] {
-            log.record("the certificate was changed", ["days_left": certificateDays.map { "\($0)" } ?? "-"])
+        if let former = certificateChainPEM, former != clients?.identity.certificates ?? [] {
+            log.logAndAudit("the certificate was changed", ["days_left": certificateDaysLeft.map { "\($0)" } ?? "-"])
         }
-        certificates = clients?.identity.certificates ?? []
-        watchCertificate()
+        certificateChainPEM = clients?.identity.certificates ?? []
+        warnIfCertificateExpires()
     }
 
     /// Logs a warning whenever the expiry message changes, which is once a day during the certificate's last thirty days.
-    package func watchCertificate() {
+    package func warnIfCertificateExpires() {
         let explanation = certificateProblem
-        if let explanation, explanation != certificateWarning { log.warning("the node's TLS certificate needs renewal", ["state": explanation]) }
-        certificateWarning = explanation
+        if let explanation, explanation != lastCertificateWarning { log.warning("the node's TLS certificate needs renewal", ["state": explanation]) }
+        lastCertificateWarning = explanation
     }
 
     /// The time until the certificate presented to clients expires. Nil if there is none.
-    package var certificateSeconds: Int? { encryption.secondsLeft }
-    package var certificateDays: Int? { certificateSeconds.map { $0 / 86400 } }
+    package var certificateSecondsLeft: Int? { encryption.secondsUntilExpiry }
+    package var certificateDaysLeft: Int? { certificateSecondsLeft.map { $0 / 86400 } }
 
     /// A message for `health`, if the certificate has expired or expires soon.
     package var certificateProblem: String? {
-        guard let seconds = encryption.secondsLeft, seconds < ClientCertificates.warningSeconds else { return nil }
+        guard let seconds = encryption.secondsUntilExpiry, seconds < ClientCertificates.expiryWarningSeconds else { return nil }
         guard seconds > 0 else { return "The node's TLS certificate has expired: renew it, then send SIGHUP." }
         return "The node's TLS certificate expires in \(seconds / 86400) days: renew it, then send SIGHUP."
     }

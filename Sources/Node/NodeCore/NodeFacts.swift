@@ -9,15 +9,15 @@ package struct NodeFacts: Sendable, Equatable {
     package var id: NodeID
     /// The UUID of the data directory, which identifies the node within its cluster.
     package var uuid: String
-    package var address: String
+    package var advertisedAddress: String
     /// The endpoints for MySQL clients.
     package var endpoints = EndpointVariables()
     /// The role that determines which statements clients may run.
-    package var role = Role.slave
+    package var statementRole = Role.slave
     /// The role that is reported to clients.
     package var reportedRole = ReportedRole.slave
     /// How often the node has become master or stopped being master.
-    package var roleChanges = 0
+    package var roleChangeCount = 0
     package var epoch = Epoch(rawValue: 0)
     /// The master's address, if this node knows it.
     package var masterAddress: NodeAddress?
@@ -26,21 +26,21 @@ package struct NodeFacts: Sendable, Equatable {
     /// The reason why there is no master to forward writes to.
     package var noMasterReason = ""
     /// The error for clients' statements. Nil while they can run.
-    package var notReady: ReplyError?
+    package var notReadyError: ReplyError?
     /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
-    package var wasReady = false
+    package var hasServedClients = false
     /// The error for all requests about data, on a witness or a removed node.
     package var dataRefusal: ReplyError?
     /// The error for writes while too few nodes are reachable for a quorum.
     package var writeRefusal: ReplyError?
     /// Whether new writes wait because a switchover is in progress.
-    package var holdsWrites = false
+    package var delaysWrites = false
     package var isStopping = false
     package var isDatabaseUp = false
     /// The version that the database reports, once it is known.
     package var databaseVersion = ""
     package var configuration = Configuration.unknown
-    package var removed: [NodeID] = []
+    package var removedNodeIDs: [NodeID] = []
     /// The value of `AppliedPosition.term` when these facts were collected.
     package var appliedTerm = 0
 
@@ -48,7 +48,7 @@ package struct NodeFacts: Sendable, Equatable {
         self.settings = settings
         self.id = id
         self.uuid = uuid
-        self.address = address
+        self.advertisedAddress = address
     }
 
     /// The master's address for messages: `host:port`, or `-`.

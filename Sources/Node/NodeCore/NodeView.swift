@@ -15,14 +15,14 @@ package final class NodeView {
     }
 
     /// Runs `request` on the node's event loop, then `done` on `loop`. When `done` runs, `facts` is at least as recent as the reply.
-    package func ask<Value: Sendable>(
+    package func callOnNodeLoop<Value: Sendable>(
         _ request: @escaping @LoopActor @Sendable (@escaping Reply<Value>) -> Void, done: @escaping (Value) -> Void
     ) {
-        let reply = loop.await(done)
+        let reply = loop.makePromise(done)
         LoopActor.post { [publishFacts] in
             request {
                 publishFacts()
-                reply.give($0)
+                reply.fulfill($0)
             }
         }
     }

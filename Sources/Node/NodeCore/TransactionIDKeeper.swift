@@ -3,7 +3,7 @@ package import EventLoop
 /// Maintains, on a master, the table that records the outcome of each transaction to which a client gave an ID.
 @LoopActor package protocol TransactionIDKeeper: AnyObject {
     /// Call this before the node serves as master. `done` receives an error message, or nil on success.
-    func readTime(_ done: @escaping @LoopActor (String?) -> Void)
-    func serve()
-    func rest()
+    func loadClusterUptime(_ done: @escaping @LoopActor (String?) -> Void)
+    func startMaintenance()
+    func stopMaintenance()
 }

@@ -35,12 +35,12 @@ import SystemIO
 @LoopActor final class Node {
     private static let tickMs = 1000
     /// The time that an external database gets to stop replicating at shutdown.
-    private static let dismissalMs = 3000
+    private static let stopReplicaTimeoutMs = 3000
 
     let context: NodeContext
     weak var process: (any NodeProcess)?
     private let threads: ClientThreads
-    private var whenStopped: (@LoopActor () -> Void)?
+    private var onStopped: (@LoopActor () -> Void)?
     private var isFinishing = false
 
     private(set) lazy var roles = RoleController(self)
@@ -53,21 +53,21 @@ import SystemIO
     private(set) lazy var elections = ElectionDriver(context, for: roles, seed: .random(in: .min ... .max))
     private(set) lazy var snapshots = SnapshotServer(context, for: roles)
     private(set) lazy var verifier = Verifier(context, for: roles)
-    private(set) lazy var observer = Monitor(context, for: reporter)
-    private(set) lazy var feed = LiveFeed(observer)
+    private(set) lazy var monitor = Monitor(context, for: reporter)
+    private(set) lazy var liveFeed = LiveFeed(monitor)
 
     init(
         _ loop: EventLoop, _ threads: ClientThreads, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog
     ) throws(MembershipFileError) {
         self.threads = threads
         context = try NodeContext(loop, settings, directory, address: address, log: log)
-        context.probe.looked = { [unowned self] in roles.unfitMaster.look() }
-        tickLater()
+        context.probe.onChecked = { [unowned self] in roles.unhealthyHandover.handOverIfUnhealthy() }
+        scheduleTick()
     }
 
     func start(in process: any NodeProcess) {
         self.process = process
-        observer.begin()
+        monitor.startMonitoring()
         roles.start()
     }
 
@@ -76,20 +76,20 @@ import SystemIO
     /// Applies the settings that can change while the node runs.
     func reload(_ new: NodeSettings) {
         context.reload(new)
-        clients.reload()
+        clients.reloadSettings()
         database.renewClientConnections()
     }
 
-    private func tickLater() {
+    private func scheduleTick() {
         // The timer's strong reference keeps this `Node` alive for as long as the process runs.
         context.loop.after(milliseconds: Self.tickMs) { [self] in
             guard !context.isStopping else { return }
-            clients.tick()
+            clients.pollPrivilegesAndViews()
             database.tick()
-            roles.search.tick()
-            context.watchCertificate()
+            roles.leaderSearch.tick()
+            context.warnIfCertificateExpires()
             context.log.flushSuppressedLines()
-            tickLater()
+            scheduleTick()
         }
     }
 
@@ -99,8 +99,8 @@ import SystemIO
     func stop(because reason: String, _ done: @escaping @LoopActor () -> Void) {
         guard !context.isStopping else { return }
         context.isStopping = true
-        whenStopped = done
-        context.log.record("stopping", ["why": reason, "clients": "\(clients.common.slots.count)"])
+        onStopped = done
+        context.log.logAndAudit("stopping", ["why": reason, "clients": "\(clients.sharedState.slots.clientCount)"])
         verifier.stop()
         peers.closeAll()
         clients.drain { [self] in finishStopping() }
@@ -110,14 +110,14 @@ import SystemIO
         guard !isFinishing else { return }
         isFinishing = true
         // A clean shutdown of the database would complete the commits that still wait for a quorum.
-        let hasWaiting = context.commitsWait && roles.current.master.map { $0.gate.trackedWatermark < $0.logEnd } ?? false
+        let hasWaiting = context.commitsWaitForQuorum && roles.current.master.map { $0.commitGate.quorumWatermark < $0.logEnd } ?? false
         elections.stop()
-        roles.current.active?.stop()
-        clients.end()
+        roles.current.activeRole?.stop()
+        clients.shutDown()
         guard !context.database.isPrivate, case .slave = roles.current, context.database.isUp else { return database.stop(killing: hasWaiting) }
         // An external database outlives the node, and would replicate from whichever process binds the node's port next.
-        let timer = context.loop.after(milliseconds: Self.dismissalMs) { [context] in context.database.control.use(nil) }
-        LocalBinlogServer.dismissReplica(context.database) { [self] result in
+        let timer = context.loop.after(milliseconds: Self.stopReplicaTimeoutMs) { [context] in context.database.control.setTarget(nil) }
+        LocalBinlogServer.disconnectReplica(context.database) { [self] result in
             context.loop.cancel(timer)
             if case .failure(let error) = result {
                 context.log.warning("the database may go on as a replica: run STOP SLAVE there", ["error": "\(error)"])
@@ -126,14 +126,14 @@ import SystemIO
         }
     }
 
-    func databaseStopped() { whenStopped?() }
+    func databaseStopped() { onStopped?() }
 }
 
 extension Node: SessionDelegate {
     func publishFacts() { clients.publishNow() }
     var notReady: ReplyError? { database.notReady }
-    var stalenessMs: Int? { roles.current.active?.stalenessMs }
-    func wasRolledBack(_ position: Position) -> Bool { roles.current.history?.contradicts(position) ?? false }
+    var stalenessMs: Int? { roles.current.activeRole?.stalenessMs }
+    func wasRolledBack(_ position: Position) -> Bool { roles.current.logHistory?.contradicts(position) ?? false }
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) { peers.perform(kill, done: done) }
 
     func reloadDefaults(_ done: @escaping @LoopActor @Sendable (Bool) -> Void) {
@@ -144,13 +144,13 @@ extension Node: SessionDelegate {
     }
 
     func confirmedPosition(_ done: @escaping @LoopActor (Result<Position, ReplyError>) -> Void) {
-        guard let active = roles.current.active else { return done(.failure(.starting)) }
+        guard let active = roles.current.activeRole else { return done(.failure(.starting)) }
         active.confirmedPosition(done)
     }
 }
 
 extension Node: MasterDelegate {
-    var unauthenticated: PreAuthConnectionLimiter { peers.unauthenticated }
+    var preAuthLimiter: PreAuthConnectionLimiter { peers.unauthenticated }
     var transactionIDs: any TransactionIDKeeper { clients.outcomeMaintenance }
     var clusterProblem: String? { reporter.health.problem }
     var localProblem: String? { reporter.localProblem }
@@ -158,14 +158,14 @@ extension Node: MasterDelegate {
     var serverID: UInt32 { roles.serverID }
     func isLeading(as master: MasterRole) -> Bool { roles.current.master === master }
     func becameMaster() { roles.becameMaster() }
-    func keep(_ list: MemberList) throws(SystemError) { try members.store(list) }
-    func slaveFellSilent(_ id: NodeID) { clients.tell { $0.slaveFellSilent(id) } }
-    func replicateMemoryTables() { database.memoryTables.spread() }
-    func checkMasterFitness() { roles.unfitMaster.look() }
-    func giveWay(to rival: NodeID) { roles.giveWay(to: rival) }
+    func storeMemberList(_ list: MemberList) throws(SystemError) { try members.store(list) }
+    func closeForwardedSessions(_ id: NodeID) { clients.broadcast { $0.slaveFellSilent(id) } }
+    func replicateMemoryTables() { database.memoryTables.scheduleRewrite() }
+    func checkMasterFitness() { roles.unhealthyHandover.handOverIfUnhealthy() }
+    func giveWay(to rival: NodeID) { roles.yieldLeadership(to: rival) }
 
     /// Exits the process, unless this node has already resigned as master, which it does if other nodes can take over.
-    func cannotLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {
+    func failedToLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {
         guard isLeading(as: master) else { return }
         fail("this node can't be master: \(problem.explanation); check that the data directory has space and belongs to the user that runs ddbnode")
     }
@@ -175,9 +175,9 @@ extension Node: SlaveDelegate {
     var masterAddress: NodeAddress? { roles.masterAddress }
     var masterDescription: String { masterAddress?.description ?? "-" }
     func install(members text: String, isFromMaster: Bool) { members.install(text, isFromMaster: isFromMaster) }
-    func logMatches() { roles.logMatchesMaster() }
-    func wasRemoved() { members.removedByMaster() }
-    func isMemberAgain() { members.admittedByMaster() }
+    func logMatchedLeader() { roles.logMatchesMaster() }
+    func removedFromCluster() { members.removedByMaster() }
+    func admittedToCluster() { members.admittedByMaster() }
 }
 
 extension ReplyError {

@@ -37,59 +37,59 @@ import Telemetry
     private var settings: NodeSettings { context.settings }
     private var roles: RoleController { node.roles }
     private var configuration: Configuration { context.membership.configuration }
-    private var isPaused: Bool { node.admin.pause.isPaused }
-    private var failsOver: Bool { context.hasAutomaticFailover && !isPaused }
+    private var isFailoverPaused: Bool { node.admin.failoverPause.isPaused }
+    private var isAutoFailoverActive: Bool { context.hasAutomaticFailover && !isFailoverPaused }
 
-    var servesReads: Bool { node.database.isServing && context.probe.trouble == nil }
+    var servesReads: Bool { node.database.isServing && context.probe.healthProblem == nil }
 
     var noMasterReason: String {
-        roles.current.master?.takeover?.cause.map { "there is no master now: this node was elected, and can't serve, since \($0)" }
+        roles.current.master?.takeover?.cannotServeReason.map { "there is no master now: this node was elected, and can't serve, since \($0)" }
             ?? "there is no master now; see .status"
     }
 
     // MARK: Sessions
 
     var facts: NodeFacts {
-        var facts = NodeFacts(settings, id: context.id, uuid: context.directory.state.uuid, address: context.address)
-        (facts.role, facts.reportedRole, facts.roleChanges) = (roles.current.statementRole, roles.reportedRole, roles.changes)
+        var facts = NodeFacts(settings, id: context.id, uuid: context.directory.state.uuid, address: context.advertisedAddress)
+        (facts.statementRole, facts.reportedRole, facts.roleChangeCount) = (roles.current.statementRole, roles.reportedRole, roles.roleChangeCount)
         // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
         (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, noMasterReason)
-        (facts.notReady, facts.wasReady, facts.writeRefusal) = (node.notReady, node.database.wasReady, roles.current.active?.writeRefusal)
+        (facts.notReadyError, facts.hasServedClients, facts.writeRefusal) = (node.notReady, node.database.hasServedClients, roles.current.activeRole?.writeRefusal)
         facts.dataRefusal = context.isWitness ? node.witnessRefusal : node.members.removalError
-        (facts.holdsWrites, facts.isStopping, facts.isDatabaseUp) = (node.admin.switchover != nil, context.isStopping, context.database.isUp)
-        (facts.configuration, facts.removed) = (configuration, context.membership.removed.map(\.id))
-        (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.applied.term, node.database.version, endpoints)
+        (facts.delaysWrites, facts.isStopping, facts.isDatabaseUp) = (node.admin.switchover != nil, context.isStopping, context.database.isUp)
+        (facts.configuration, facts.removedNodeIDs) = (configuration, context.membership.removedMembers.map(\.id))
+        (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.appliedPosition.generation, node.database.version, endpoints)
         return facts
     }
 
     // MARK: Status
 
-    var status: [StatusField] {
-        let members = configuration.members.map { "\($0.id)=\($0.kind.word)" }.joined(separator: " ")
+    var statusFields: [StatusField] {
+        let members = configuration.members.map { "\($0.id)=\($0.kind.nameInFile)" }.joined(separator: " ")
         let identity = [
             StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
-            StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name), StatusField("address", context.address),
+            StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name), StatusField("address", context.advertisedAddress),
             StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
             StatusField("master", node.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
-            StatusField("protocol", ProtocolVersion.newest.number),
+            StatusField("protocol", ProtocolVersion.newestSupported.number),
             StatusField("protocol.cluster", value: clusterVersion.map { .number(Int($0.number)) } ?? .text("-")),
         ]
         let database = [
             StatusField("database", context.isWitness ? "none" : context.database.isUp ? "up" : "down"),
             StatusField("database.mode", settings.database.mode.rawValue), StatusField("database.version", node.database.version),
-            StatusField("database.corrections", node.database.watch.corrections), StatusField("members", members.isEmpty ? "-" : members),
+            StatusField("database.corrections", node.database.driftMonitor.correctionCount), StatusField("members", members.isEmpty ? "-" : members),
             StatusField("failover", failoverDescription), StatusField("uptime_ms", EventLoop.nowMs() - startedMs),
         ]
-        let (pool, tls) = (clients.common.poolUsage, settings.tls.clients.rawValue)
+        let (pool, tls) = (clients.sharedState.poolUsage, settings.tls.clientEncryption.rawValue)
         let access = [
-            StatusField("tls", context.certificateDays.map { "\(tls), the node's certificate expires in \($0) days" } ?? tls),
-            StatusField("authentication", authenticationDescription), StatusField("guessing", clients.logins.explanation),
-            StatusField("clients", clients.common.slots.count), StatusField("clients.max", settings.limits.connectionsMax),
+            StatusField("tls", context.certificateDaysLeft.map { "\(tls), the node's certificate expires in \($0) days" } ?? tls),
+            StatusField("authentication", authenticationDescription), StatusField("guessing", clients.loginQueue.guessingSummary),
+            StatusField("clients", clients.sharedState.slots.clientCount), StatusField("clients.max", settings.limits.connectionsMax),
             StatusField("pool.in_use", pool.inUse), StatusField("pool.idle", pool.idle), StatusField("pool.waiting", pool.waiting),
             StatusField("pool.max", settings.pool.connectionsMax), StatusField("health", value: .health(health)),
         ]
-        return [identity, database, roles.current.active?.statusFields ?? [], node.verifier.statusFields, access].flatMap { $0 }
+        return [identity, database, roles.current.activeRole?.statusFields ?? [], node.verifier.statusFields, access].flatMap { $0 }
     }
 
     /// Nil if this node has no link to a master.
@@ -100,9 +100,9 @@ import Telemetry
     }
 
     private var failoverDescription: String {
-        let (voters, holders) = (configuration.voters.count, configuration.holders.count)
-        if isPaused { return "paused: no other node takes over by itself until .resume" }
-        if context.hasAutomaticFailover { return "automatic: \(configuration.majority) of \(voters) nodes must be able to reach each other" }
+        let (voters, holders) = (configuration.voters.count, configuration.dataVoters.count)
+        if isFailoverPaused { return "paused: no other node takes over by itself until .resume" }
+        if context.hasAutomaticFailover { return "automatic: \(configuration.majoritySize) of \(voters) nodes must be able to reach each other" }
         if settings.failover.mode == .manual { return "manual (failover.mode is manual): run .promote on the node that should become master" }
         if !context.database.isPrivate { return "manual: the database is external" }
         if voters < 2 { return "none: there is one voting node" }
@@ -110,7 +110,7 @@ import Telemetry
             return "manual: of two voting nodes neither can know whether the other is dead or cut off, so none takes over by itself; "
                 + "add a third node or a witness, or run .promote"
         }
-        return "manual: with replication.acks for \(settings.replication.acks.copies(voters: holders)) of \(holders) nodes an elected master "
+        return "manual: with replication.acks for \(settings.replication.acks.requiredCopies(voters: holders)) of \(holders) nodes an elected master "
             + "may lack acknowledged writes; raise it, or set failover.mayLoseWrites"
     }
 
@@ -128,93 +128,93 @@ import Telemetry
     // MARK: Health
 
     var health: Health {
-        if let removal = node.members.removalError { return .problem("Not serving: \(removal.text).") }
-        let (own, role) = (problems, roleHealth)
+        if let removal = node.members.removalError { return .problem("Not serving: \(removal.messageText).") }
+        let (own, role) = (roleIndependentProblems, roleHealth)
         let all = own + [role.problem ?? (own.isEmpty ? roles.current.follower?.clusterProblem : nil)].compactMap { $0 }
         return all.isEmpty ? role : .problem(all.joined(separator: " "))
     }
 
     /// The problems of this node alone, which it reports to its master.
     var localProblem: String? {
-        let all = problems + [roles.current.slave?.logLossMessage].compactMap { $0 }
+        let all = roleIndependentProblems + [roles.current.slave?.logLossMessage].compactMap { $0 }
         return all.isEmpty ? nil : all.joined(separator: " ")
     }
 
     /// Each problem is written in whole sentences.
-    private var problems: [String] {
-        let cluster: [String?] = [node.members.problem, clients.common.shortageMessage, node.database.watch.problem, roles.search.problem]
+    private var roleIndependentProblems: [String] {
+        let cluster: [String?] = [node.members.duplicateClusterProblem, clients.sharedState.shortageMessage, node.database.driftMonitor.healthProblem, roles.leaderSearch.healthProblem]
         let services: [String?] = [
-            node.verifier.explanation, context.certificateProblem, AuditLog.node.trouble, AuditLog.slow.trouble, node.observer.trouble, httpProblem,
+            node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure, node.monitor.healthProblem, httpProblem,
         ]
-        let rest: [String?] = [diskWarning, isPaused ? "Automatic failover is paused: run .resume." : nil]
-        return (cluster + services + node.database.problems + rest).compactMap { $0 }
+        let rest: [String?] = [diskWarning, isFailoverPaused ? "Automatic failover is paused: run .resume." : nil]
+        return (cluster + services + node.database.healthProblems + rest).compactMap { $0 }
     }
 
     /// Warns of low disk space. `roleHealth` reports a disk that is already full.
     private var diskWarning: String? {
-        guard let space = context.probe.space, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.trouble == nil else {
+        guard let space = context.probe.diskSpace, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.healthProblem == nil else {
             return nil
         }
         return "The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: free up space before writes stop."
     }
 
     private var roleHealth: Health {
-        if let trouble = context.probe.trouble {
+        if let trouble = context.probe.healthProblem {
             guard roles.isMaster else { return .problem("This node is unhealthy: \(trouble.explanation).") }
             let next =
-                failsOver
+                isAutoFailoverActive
                 ? "It hands over to an up-to-date slave whose database works; .nodes shows their states."
                 : "There is no automatic failover: find out what blocks the database, and restart it."
             return .problem("This master is unhealthy: \(trouble.explanation). \(next)")
         }
-        guard let notReady = node.notReady else { return roles.current.active?.health ?? .problem("Starting.") }
+        guard let notReady = node.notReady else { return roles.current.activeRole?.health ?? .problem("Starting.") }
         // The role's health message may say what the node is waiting for.
-        let detail = !roles.isMaster || context.commitsWait ? roles.current.active?.health.text : nil
-        return .problem(["Not serving: \(notReady.text).", detail].compactMap { $0 }.joined(separator: " "))
+        let detail = !roles.isMaster || context.commitsWaitForQuorum ? roles.current.activeRole?.health.text : nil
+        return .problem(["Not serving: \(notReady.messageText).", detail].compactMap { $0 }.joined(separator: " "))
     }
 }
 
 extension NodeReporter: MonitoredNode {
     var clients: ClientLoops { node.clients }
     var elections: ElectionDriver { node.elections }
-    var differs: Bool { node.verifier.explanation != nil }
+    var hasDataDifferences: Bool { node.verifier.differencesMessage != nil }
     var journal: JournalIndex? { roles.current.slave?.journal.index }
     var redundancy: Redundancy? { roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil }
-    func keep(pausedFor master: NodeID?) -> Bool { node.admin.pause.store(pausedFor: master) }
+    func storePauseState(pausedFor master: NodeID?) -> Bool { node.admin.failoverPause.store(pausedFor: master) }
 
     var report: NodeReport {
         let (own, isRemoved, probe) = (roles.nodes().first { $0.id == context.id }, context.directory.state.isRemoved, context.probe)
-        let scheme = settings.tls.clients == .require ? "https" : "http"
+        let scheme = settings.tls.clientEncryption == .require ? "https" : "http"
         var report = NodeReport()
         (report.id, report.epoch, report.role) = (Int(context.id.rawValue), Int(clamping: elections.epoch.rawValue), roles.reportedRole)
-        report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.trouble?.state ?? own?.state ?? .starting
-        (report.health, report.troubles, report.progress) = (health.text, localProblem ?? "", progress)
-        (report.applied, report.clients) = ("\(context.applied.value)", clients.common.slots.count)
-        (report.mysql, report.http) = (mysqlAddress.map(reachable) ?? "", httpAddress.map { "\(scheme)://\(reachable($0))/" } ?? "")
-        (report.isDatabaseWell, report.silentMs) = (context.database.isUp && probe.trouble == nil, probe.silentMs)
-        report.isServing = node.database.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseWell)
-        report.takesWrites = roles.isMaster && report.isServing && roles.current.active?.writeRefusal == nil
-        (report.isPaused, report.failsOver, report.hearsMaster) = (isPaused, failsOver, roles.leaderLink?.hearsMaster ?? false)
+        report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
+        (report.healthText, report.healthProblems, report.progressText) = (health.text, localProblem ?? "", progressMessage)
+        (report.appliedPosition, report.clientCount) = ("\(context.appliedPosition.value)", clients.sharedState.slots.clientCount)
+        (report.mysqlAddress, report.httpURL) = (mysqlAddress.map(replacingWildcardHost) ?? "", httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? "")
+        (report.isDatabaseHealthy, report.databaseUnresponsiveMs) = (context.database.isUp && probe.healthProblem == nil, probe.unansweredPingMs)
+        report.isServing = node.database.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
+        report.acceptsWrites = roles.isMaster && report.isServing && roles.current.activeRole?.writeRefusal == nil
+        (report.isFailoverPaused, report.hasAutomaticFailover, report.isInContactWithMaster) = (isFailoverPaused, isAutoFailoverActive, roles.leaderLink?.hasRecentHeartbeat ?? false)
         if let master = roles.current.master, let redundancy {
-            report.tolerated = failsOver ? redundancy.tolerated(in: configuration, copies: master.gate.copies, inSync: master.inSync.counted) : 0
+            report.failuresTolerated = isAutoFailoverActive ? redundancy.failuresTolerated(in: configuration, copies: master.commitGate.requiredCopies, inSync: master.inSyncTracker.requiredNodes) : 0
         }
         if let slave = roles.current.slave, report.isServing {
-            report.isSynchronous = report.hearsMaster && slave.isSynchronous
-            (report.lagMs, report.lagBytes) = report.hearsMaster ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
+            report.isSynchronous = report.isInContactWithMaster && slave.isSynchronous
+            (report.lagMs, report.lagBytes) = report.isInContactWithMaster ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
         }
         return report
     }
 
     /// Returns the address as text, with a wildcard host replaced by the node's advertised host.
-    private func reachable(_ address: NodeAddress) -> String {
-        NodeAddress(host: address.isWildcard ? NodeAddress(context.address)?.host ?? address.host : address.host, port: address.port).description
+    private func replacingWildcardHost(_ address: NodeAddress) -> String {
+        NodeAddress(host: address.isWildcard ? NodeAddress(context.advertisedAddress)?.host ?? address.host : address.host, port: address.port).description
     }
 
-    private var progress: String {
+    private var progressMessage: String {
         let all = [
-            roles.current.slave?.snapshot.explanation.map { "Taking a snapshot: \($0)." },
-            node.snapshots.progress.map { "Sending a snapshot: \($0)." },
-            node.verifier.progress.map { "Verifying: \($0)." },
+            roles.current.slave?.snapshot.progressDescription.map { "Taking a snapshot: \($0)." },
+            node.snapshots.progressDescription.map { "Sending a snapshot: \($0)." },
+            node.verifier.progressText.map { "Verifying: \($0)." },
         ]
         return all.compactMap { $0 }.joined(separator: " ")
     }

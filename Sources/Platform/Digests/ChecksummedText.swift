@@ -6,9 +6,9 @@
 /// The header is optional, so a file in which the word `checked` is corrupt is read as having no header. The file's own parser must
 /// then reject that first line.
 package enum ChecksummedText {
-    private static let word = "checked "
+    private static let headerPrefix = "checked "
 
-    package enum Damage: Error, Equatable, CustomStringConvertible {
+    package enum VerificationError: Error, Equatable, CustomStringConvertible {
         case badLine
         case length(Int, expected: Int)
         case checksum
@@ -22,7 +22,7 @@ package enum ChecksummedText {
         }
     }
 
-    package static func checked(_ text: String) -> String { "\(word)\(text.utf8.count) \(checksum(text))\n\(text)" }
+    package static func addingHeader(_ text: String) -> String { "\(headerPrefix)\(text.utf8.count) \(checksum(text))\n\(text)" }
 
     /// CRC-32 as eight hexadecimal digits.
     package static func checksum(_ text: String) -> String {
@@ -32,8 +32,8 @@ package enum ChecksummedText {
     }
 
     /// Verifies the length and checksum, and returns the text without the header. Returns nil if there is no header.
-    package static func text(of bytes: [UInt8]) throws(Damage) -> String? {
-        guard bytes.starts(with: word.utf8) else { return nil }
+    package static func verifiedText(of bytes: [UInt8]) throws(VerificationError) -> String? {
+        guard bytes.starts(with: headerPrefix.utf8) else { return nil }
         guard let end = bytes.firstIndex(of: UInt8(ascii: "\n")) else { throw .badLine }
         let fields = String(decoding: bytes[..<end], as: UTF8.self).split(separator: " ", omittingEmptySubsequences: false)
         guard fields.count == 3, let count = Int(fields[1]), "\(count)" == fields[1], fields[2].utf8.count == 8 else { throw .badLine }

@@ -3,7 +3,7 @@ import CZlib
 /// Compresses and decompresses whole byte arrays with zlib.
 package enum Compression {
     /// zlib's maximum compression ratio. An uncompressed size that implies a higher ratio is invalid.
-    private static let ratioMax = 1032
+    private static let compressionRatioMax = 1032
 
     /// Compresses at zlib's fastest level. Returns nil if that would save nothing.
     package static func deflated(_ bytes: UnsafeRawBufferPointer) -> [UInt8]? {
@@ -20,7 +20,7 @@ package enum Compression {
 
     /// Decompresses `bytes`. Returns nil if the input is corrupt or the result is not exactly `count` bytes.
     package static func inflated(_ bytes: [UInt8], count: Int) -> [UInt8]? {
-        guard count > 0, count <= bytes.count * ratioMax else { return nil }
+        guard count > 0, count <= bytes.count * compressionRatioMax else { return nil }
         var got = UInt(count)
         var failed = false
         let out = [UInt8](unsafeUninitializedCapacity: count) { room, done in

@@ -4,19 +4,19 @@ import CZlib
 /// Checksums, keyed digests and randomness, all from OpenSSL and zlib.
 package enum Digests {
     /// The system's random source failed, so no secret can be generated.
-    package struct NoRandomness: Error, CustomStringConvertible {
+    package struct RandomSourceError: Error, CustomStringConvertible {
         package var description: String { "OpenSSL has no random numbers: the system's random source is not readable" }
     }
 
     /// Returns `count` cryptographically secure random bytes.
-    package static func random(_ count: Int) throws(NoRandomness) -> [UInt8] {
+    package static func randomBytes(_ count: Int) throws(RandomSourceError) -> [UInt8] {
         var bytes = [UInt8](repeating: 0, count: count)
-        guard RAND_bytes(&bytes, Int32(count)) == 1 else { throw NoRandomness() }
+        guard RAND_bytes(&bytes, Int32(count)) == 1 else { throw RandomSourceError() }
         return bytes
     }
 
     /// Returns `count` random bytes in hexadecimal, two digits each.
-    package static func randomHex(_ count: Int) throws(NoRandomness) -> String { hex(try random(count)) }
+    package static func randomHex(_ count: Int) throws(RandomSourceError) -> String { hex(try randomBytes(count)) }
 
     package static func hex(_ bytes: [UInt8]) -> String {
         let digits = Array("0123456789abcdef".utf8)
@@ -54,7 +54,7 @@ package enum Digests {
         return digest
     }
 
-    package static func equal(_ a: [UInt8], _ b: [UInt8]) -> Bool {
+    package static func constantTimeEquals(_ a: [UInt8], _ b: [UInt8]) -> Bool {
         a.count == b.count && CRYPTO_memcmp(a, b, a.count) == 0
     }
 
@@ -75,6 +75,6 @@ package enum Digests {
         guard response.count == 20 else { return password.isEmpty && response.isEmpty }
         let once = sha1(password)
         let mask = sha1(salt + sha1(once))
-        return equal(response, zip(once, mask).map { $0 ^ $1 })
+        return constantTimeEquals(response, zip(once, mask).map { $0 ^ $1 })
     }
 }

@@ -20,7 +20,7 @@ package final class StreamHash: @unchecked Sendable {
     }
 
     /// Returns the hash of all input as 16 big-endian bytes, or an empty array if memory allocation failed.
-    package func value() -> [UInt8] {
+    package func digest() -> [UInt8] {
         guard isValid else { return [] }
         var canonical = XXH128_canonical_t()
         XXH128_canonicalFromHash(&canonical, XXH3_128bits_digest(state))

@@ -6,31 +6,31 @@ package import SystemIO
 ///
 /// Writes are batched until the end of the loop iteration and sent with one system call. The output buffer is unbounded, so a handler must
 /// stop producing while `isOutputFull` is true and resume in `outputDrained()`.
-package final class Channel: Watcher, TurnEndWork {
+package final class Channel: DescriptorWatcher, IterationEndWork {
     /// The maximum number of reads per readiness event, so that one busy peer does not starve the others.
     private static let readsPerEvent = 4
-    private static let lingerMs = 10_000
-    private static let peerCheckMs = 1000
+    private static let closeTimeoutMs = 10_000
+    private static let peerCheckIntervalMs = 1000
 
     package let loop: EventLoop
     package private(set) var descriptor: Int32
-    private var watch: WatchID?
+    private var watchID: WatchID?
     private var handler: (any ChannelHandler)?
-    private var interest: Readiness = []
-    private var outbound: [UInt8] = []
+    private var watchedEvents: Readiness = []
+    private var outputBuffer: [UInt8] = []
     /// The TLS layer between this channel and its socket, or nil for a plaintext connection.
     package private(set) var transport: (any Transport)?
     private var pendingPlaintext: [UInt8] = []
     /// Creates a transport if the peer opens with a TLS record. Nil after the first bytes have arrived, or if TLS is not offered.
-    package var offer: (() -> (any Transport)?)?
+    package var makeTLSTransport: (() -> (any Transport)?)?
     /// Whether the peer initiated TLS. The handshake then runs on the handshake thread, so that clients cannot stall the loop with handshakes.
     private var isTLSServer = false
     /// Whether a step is running on the handshake thread. Reading is suspended meanwhile.
     private var isHandshakeRunning = false
-    private var sent = 0
+    private var sentOffset = 0
     /// The total number of bytes that the kernel has accepted. Remains valid after the channel closes.
-    package private(set) var sentTotal: UInt64 = 0
-    package var writtenTotal: UInt64 { sentTotal + UInt64(outboundBytes) }
+    package private(set) var totalBytesSent: UInt64 = 0
+    package var totalBytesWritten: UInt64 { totalBytesSent + UInt64(unsentBytes) }
     private var isFlushScheduled = false
     private var wasFull = false
     private var readingPaused = false
@@ -38,19 +38,19 @@ package final class Channel: Watcher, TurnEndWork {
     private var closesWhenSent = false
 
     /// `isOutputFull` is true above this many unsent bytes. `outputDrained()` is called when they fall to half of it.
-    package var highWater: Int = 1 << 20
+    package var highWaterBytes: Int = 1 << 20
     /// A limit on unsent output, shared with other channels. While it is exhausted, `isOutputFull` is true above `smallBufferBytes`.
-    package var budget: OutputBudget? {
+    package var outputBudget: OutputBudget? {
         didSet {
-            oldValue?.count(-counted)
-            counted = 0
-            count()
+            oldValue?.adjustUsedBytes(-bytesChargedToBudget)
+            bytesChargedToBudget = 0
+            updateBudgetCharge()
         }
     }
-    private static let smallBytes = 16 << 10
-    private var counted = 0
+    private static let smallBufferBytes = 16 << 10
+    private var bytesChargedToBudget = 0
     /// The time on the loop's clock since which the peer has accepted no pending output. Nil if no output is pending.
-    package private(set) var stuckSinceMs: Int?
+    package private(set) var outputStalledSinceMs: Int?
 
     /// Takes ownership of the descriptor, which must be a connected, non-blocking stream socket.
     package init(_ loop: EventLoop, _ descriptor: Int32) {
@@ -60,7 +60,7 @@ package final class Channel: Watcher, TurnEndWork {
 
     package convenience init(_ loop: EventLoop, _ connection: Connection) {
         self.init(loop, connection.descriptor)
-        (transport, outbound) = (connection.transport, connection.unsent)
+        (transport, outputBuffer) = (connection.transport, connection.unsentTLSRecords)
     }
 
     private static let handshakeTimeoutMs = 5000
@@ -68,10 +68,10 @@ package final class Channel: Watcher, TurnEndWork {
     package var onTLSFailure: (() -> Void)?
 
     /// Starts TLS as the initiating side. All further traffic goes through `transport`.
-    package func secure(by transport: any Transport) {
+    package func startTLS(by transport: any Transport) {
         self.transport = transport
         startHandshakeTimeout()
-        do throws(TransportError) { try transport.begin(into: &outbound) } catch { return end(.insecure(error)) }
+        do throws(TransportError) { try transport.beginHandshake(into: &outputBuffer) } catch { return tearDown(.tlsFailed(error)) }
         scheduleFlush()
     }
 
@@ -91,16 +91,16 @@ package final class Channel: Watcher, TurnEndWork {
             guard isOpen else { return }
             (transport, isHandshakeRunning) = (outcome.transport, false)
             setInterest(.readable, !readingPaused)
-            outbound += outcome.answer
-            if let error = outcome.error { return refuse(error) }
-            outcome.bytes.withUnsafeBytes { opened($0, isLast: outcome.isLast) }
+            outputBuffer += outcome.replyRecords
+            if let error = outcome.error { return sendAlertAndClose(error) }
+            outcome.plaintext.withUnsafeBytes { deliverPlaintext($0, isLast: outcome.isEndOfStream) }
         }
     }
 
     private func startHandshakeTimeout() {
         // Captures `self` strongly, because a weak reference would slow down every use of the channel.
         loop.after(milliseconds: Self.handshakeTimeoutMs) { [self] in
-            if !(transport?.isReady ?? true) { fail(TransportError("the TLS handshake timed out")) }
+            if !(transport?.isHandshakeComplete ?? true) { fail(TransportError("the TLS handshake timed out")) }
         }
     }
 
@@ -110,12 +110,12 @@ package final class Channel: Watcher, TurnEndWork {
 
     /// Starts reading and delivering events to `handler`.
     package func start(_ handler: any ChannelHandler) throws(SystemError) {
-        precondition(watch == nil, "a channel starts once")
+        precondition(watchID == nil, "a channel starts once")
         self.handler = handler
-        interest = readingPaused ? [] : [.readable]
+        watchedEvents = readingPaused ? [] : [.readable]
         do {
-            watch = try loop.watch(descriptor, for: interest, self)
-            if !outbound.isEmpty { scheduleFlush() }
+            watchID = try loop.watch(descriptor, for: watchedEvents, self)
+            if !outputBuffer.isEmpty { scheduleFlush() }
         } catch {
             Glibc.close(descriptor)
             descriptor = -1
@@ -124,16 +124,16 @@ package final class Channel: Watcher, TurnEndWork {
         }
     }
 
-    package func handOver(to handler: any ChannelHandler) { self.handler = handler }
+    package func replaceHandler(to handler: any ChannelHandler) { self.handler = handler }
 
     /// Detaches the connection so that the caller can move it to another loop. Returns nil if the channel is closed. Unsent data is
     /// dropped, and the handler is not notified.
     package func detachConnection() -> Connection? {
-        guard isOpen, let watch else { return nil }
-        loop.unwatch(watch, descriptor)
+        guard isOpen, let watchID else { return nil }
+        loop.unwatch(watchID, descriptor)
         // Keep pending TLS records: without them, the peer could not decrypt later ones.
-        let given = Connection(descriptor, transport, unsent: transport == nil ? [] : Array(outbound[sent...]))
-        (descriptor, transport, self.watch, handler, outbound, pendingPlaintext, sent, budget) = (-1, nil, nil, nil, [], [], 0, nil)
+        let given = Connection(descriptor, transport, unsent: transport == nil ? [] : Array(outputBuffer[sentOffset...]))
+        (descriptor, transport, self.watchID, handler, outputBuffer, pendingPlaintext, sentOffset, outputBudget) = (-1, nil, nil, nil, [], [], 0, nil)
         return given
     }
 
@@ -141,22 +141,22 @@ package final class Channel: Watcher, TurnEndWork {
     /// False once the channel is closed or closing.
     package var acceptsWrites: Bool { isOpen && !closesWhenSent }
 
-    package var isLocal: Bool { PeerHost.isLocal(descriptor) }
+    package var isUnixSocket: Bool { PeerHost.isUnixSocket(descriptor) }
 
-    package var outboundBytes: Int { outbound.count - sent + pendingPlaintext.count }
+    package var unsentBytes: Int { outputBuffer.count - sentOffset + pendingPlaintext.count }
 
     /// Whether the producer should pause. After this returns true, the handler's `outputDrained()` is called once the buffer has drained.
-    package var isFull: Bool {
-        let isFull = outboundBytes > highWater || outboundBytes > Self.smallBytes && budget?.isExhausted ?? false
+    package var isOutputFull: Bool {
+        let isFull = unsentBytes > highWaterBytes || unsentBytes > Self.smallBufferBytes && outputBudget?.isExhausted ?? false
         if isFull { wasFull = true }
         return isFull
     }
 
-    private func count() {
-        let bytes = max(0, outboundBytes - Self.smallBytes)
-        guard let budget, bytes != counted else { return }
-        budget.count(bytes - counted)
-        counted = bytes
+    private func updateBudgetCharge() {
+        let bytes = max(0, unsentBytes - Self.smallBufferBytes)
+        guard let outputBudget, bytes != bytesChargedToBudget else { return }
+        outputBudget.adjustUsedBytes(bytes - bytesChargedToBudget)
+        bytesChargedToBudget = bytes
     }
 
     // MARK: Sending
@@ -164,8 +164,8 @@ package final class Channel: Watcher, TurnEndWork {
     /// Calls `fill` to append directly to the output buffer.
     package func write(_ fill: (inout [UInt8]) -> Void) {
         guard acceptsWrites else { return }
-        if transport == nil { fill(&outbound) } else { fill(&pendingPlaintext) }
-        count()
+        if transport == nil { fill(&outputBuffer) } else { fill(&pendingPlaintext) }
+        updateBudgetCharge()
         scheduleFlush()
     }
 
@@ -176,60 +176,60 @@ package final class Channel: Watcher, TurnEndWork {
     private func scheduleFlush() {
         // A full buffer is flushed immediately instead of at the end of the loop iteration. Otherwise a handler that writes until the buffer
         // is full would never see it drain.
-        if isFull, !interest.contains(.writable) { flush() }
-        guard isOpen, !isFlushScheduled, !interest.contains(.writable) else { return }
+        if isOutputFull, !watchedEvents.contains(.writable) { flush() }
+        guard isOpen, !isFlushScheduled, !watchedEvents.contains(.writable) else { return }
         isFlushScheduled = true
-        loop.atTurnEnd(self)
+        loop.runAtIterationEnd(self)
     }
 
-    package func turnEnded() {
+    package func loopIterationEnded() {
         isFlushScheduled = false
-        if isOpen, !interest.contains(.writable) { flush() }
+        if isOpen, !watchedEvents.contains(.writable) { flush() }
     }
 
     private func flush() {
-        let before = sentTotal
-        guard seal() else { return }
-        while sent < outbound.count {
-            let count = outbound.withUnsafeBytes { send(descriptor, $0.baseAddress.map { $0 + sent }, outbound.count - sent, Int32(MSG_NOSIGNAL)) }
+        let before = totalBytesSent
+        guard encryptPendingPlaintext() else { return }
+        while sentOffset < outputBuffer.count {
+            let count = outputBuffer.withUnsafeBytes { send(descriptor, $0.baseAddress.map { $0 + sentOffset }, outputBuffer.count - sentOffset, Int32(MSG_NOSIGNAL)) }
             if count < 0 {
                 if errno == EINTR { continue }
                 if errno == EAGAIN { break }
-                return end(errno == EPIPE || errno == ECONNRESET ? .hungUp : .failed(SystemError("send")))
+                return tearDown(errno == EPIPE || errno == ECONNRESET ? .closedByPeer : .failed(SystemError("send")))
             }
-            sent += count
-            sentTotal += UInt64(count)
+            sentOffset += count
+            totalBytesSent += UInt64(count)
         }
-        releaseSent()
-        count()
-        if outbound.isEmpty { stuckSinceMs = nil } else if stuckSinceMs == nil || sentTotal > before { stuckSinceMs = EventLoop.nowMs() }
-        if outboundBytes == 0, closesWhenSent { return end(.closedHere) }
-        setInterest(.writable, !outbound.isEmpty)
-        if wasFull, outboundBytes <= highWater / 2 {
+        discardSentBytes()
+        updateBudgetCharge()
+        if outputBuffer.isEmpty { outputStalledSinceMs = nil } else if outputStalledSinceMs == nil || totalBytesSent > before { outputStalledSinceMs = EventLoop.nowMs() }
+        if unsentBytes == 0, closesWhenSent { return tearDown(.closedLocally) }
+        setInterest(.writable, !outputBuffer.isEmpty)
+        if wasFull, unsentBytes <= highWaterBytes / 2 {
             wasFull = false
-            handler?.drained()
+            handler?.outputDrained()
         }
     }
 
     /// Returns false if encryption failed, which closes the channel.
-    private func seal() -> Bool {
-        guard let transport, transport.isReady, !pendingPlaintext.isEmpty else { return true }
-        do throws(TransportError) { try transport.seal(pendingPlaintext, into: &outbound) } catch {
-            end(.insecure(error))
+    private func encryptPendingPlaintext() -> Bool {
+        guard let transport, transport.isHandshakeComplete, !pendingPlaintext.isEmpty else { return true }
+        do throws(TransportError) { try transport.encrypt(pendingPlaintext, into: &outputBuffer) } catch {
+            tearDown(.tlsFailed(error))
             return false
         }
         pendingPlaintext.removeAll(keepingCapacity: pendingPlaintext.capacity <= 16 << 10)
         return true
     }
 
-    private func releaseSent() {
-        if sent == outbound.count {
+    private func discardSentBytes() {
+        if sentOffset == outputBuffer.count {
             // Free a buffer that grew for one large reply.
-            outbound.removeAll(keepingCapacity: outbound.capacity <= 16 << 10)
-            sent = 0
-        } else if sent > 1 << 20, sent > outbound.count / 2 {
-            outbound.removeSubrange(0..<sent)
-            sent = 0
+            outputBuffer.removeAll(keepingCapacity: outputBuffer.capacity <= 16 << 10)
+            sentOffset = 0
+        } else if sentOffset > 1 << 20, sentOffset > outputBuffer.count / 2 {
+            outputBuffer.removeSubrange(0..<sentOffset)
+            sentOffset = 0
         }
     }
 
@@ -242,40 +242,40 @@ package final class Channel: Watcher, TurnEndWork {
 
     package func resumeReading() {
         readingPaused = false
-        if reads { setInterest(.readable, true) }
+        if shouldRead { setInterest(.readable, true) }
     }
 
-    private var reads: Bool { !readingPaused && !hasInputEnded && !isHandshakeRunning }
+    private var shouldRead: Bool { !readingPaused && !hasInputEnded && !isHandshakeRunning }
 
     private func setInterest(_ what: Readiness, _ on: Bool) {
-        let new = on ? interest.union(what) : interest.subtracting(what)
-        guard new != interest, isOpen else { return }
-        interest = new
-        if let watch { loop.change(watch, of: descriptor, to: new) }
+        let new = on ? watchedEvents.union(what) : watchedEvents.subtracting(what)
+        guard new != watchedEvents, isOpen else { return }
+        watchedEvents = new
+        if let watchID { loop.changeInterest(watchID, of: descriptor, to: new) }
     }
 
-    package func became(_ ready: Readiness) {
-        if ready.contains(.readable) || (ready.contains(.hangUp) && reads) { readAvailable() }
+    package func handleReadiness(_ ready: Readiness) {
+        if ready.contains(.readable) || (ready.contains(.hangUp) && shouldRead) { readAvailable() }
         if isOpen, ready.contains(.writable) { flush() }
         // epoll repeats errors and hang-ups as long as the descriptor is watched, so the channel must close here or the loop would spin.
-        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !reads || ready.contains(.error) { end(socketEnd()) }
+        if isOpen, !ready.isDisjoint(with: [.error, .hangUp]), !shouldRead || ready.contains(.error) { tearDown(closeReasonFromSocket()) }
     }
 
     private func readAvailable() {
         for _ in 0..<Self.readsPerEvent {
-            guard isOpen, reads else { return }
+            guard isOpen, shouldRead else { return }
             let count = read(descriptor, loop.readBuffer.baseAddress, loop.readBuffer.count)
             if count > 0 {
                 processInput(UnsafeRawBufferPointer(rebasing: loop.readBuffer[..<count]))
                 if count < loop.readBuffer.count { return }
             } else if count == 0 {
                 // A TLS peer ends its input with close_notify. An EOF without it may have truncated a request, so treat that as a lost connection.
-                if let transport, transport.isReady { return end(.hungUp) }
+                if let transport, transport.isHandshakeComplete { return tearDown(.closedByPeer) }
                 endInput()
             } else if errno == EAGAIN {
                 return
             } else if errno != EINTR {
-                return end(errno == ECONNRESET ? .hungUp : .failed(SystemError("read")))
+                return tearDown(errno == ECONNRESET ? .closedByPeer : .failed(SystemError("read")))
             }
         }
     }
@@ -283,61 +283,61 @@ package final class Channel: Watcher, TurnEndWork {
     private static let firstByteOfTLS: UInt8 = 0x16
 
     private func processInput(_ bytes: UnsafeRawBufferPointer) {
-        if let offer {
-            self.offer = nil
-            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = offer() { return acceptTLS(by: offered, Array(bytes)) }
+        if let makeTLSTransport {
+            self.makeTLSTransport = nil
+            if transport == nil, bytes.first == Self.firstByteOfTLS, let offered = makeTLSTransport() { return acceptTLS(by: offered, Array(bytes)) }
         }
         guard let transport else { return handler?.received(bytes) ?? () }
-        if isTLSServer, !transport.isReady { return runHandshakeStep(transport, Array(bytes)) }
+        if isTLSServer, !transport.isHandshakeComplete { return runHandshakeStep(transport, Array(bytes)) }
         do throws(TransportError) {
-            let found = try transport.open(bytes, into: loop.openedBuffer, answering: &outbound)
-            opened(UnsafeRawBufferPointer(rebasing: loop.openedBuffer[..<found.count]), isLast: found.isLast)
+            let found = try transport.decrypt(bytes, into: loop.plaintextBuffer, answering: &outputBuffer)
+            deliverPlaintext(UnsafeRawBufferPointer(rebasing: loop.plaintextBuffer[..<found.count]), isLast: found.isEndOfStream)
         } catch {
-            refuse(error)
+            sendAlertAndClose(error)
         }
     }
 
-    private func opened(_ bytes: UnsafeRawBufferPointer, isLast: Bool) {
-        if outboundBytes > 0 { scheduleFlush() }
+    private func deliverPlaintext(_ bytes: UnsafeRawBufferPointer, isLast: Bool) {
+        if unsentBytes > 0 { scheduleFlush() }
         if !bytes.isEmpty { handler?.received(bytes) }
         if isLast, isOpen, !hasInputEnded { endInput() }
     }
 
-    private func refuse(_ error: TransportError) {
+    private func sendAlertAndClose(_ error: TransportError) {
         flush()
-        end(.insecure(error))
+        tearDown(.tlsFailed(error))
     }
 
     private func endInput() {
-        if let transport, !transport.isReady { return fail(TransportError("the peer closed the connection during the TLS handshake")) }
+        if let transport, !transport.isHandshakeComplete { return fail(TransportError("the peer closed the connection during the TLS handshake")) }
         hasInputEnded = true
         setInterest(.readable, false)
         handler?.inputEnded()
     }
 
-    private func socketEnd() -> ChannelEnd {
+    private func closeReasonFromSocket() -> ChannelCloseReason {
         var code: Int32 = 0
         var size = socklen_t(MemoryLayout<Int32>.size)
         getsockopt(descriptor, SOL_SOCKET, SO_ERROR, &code, &size)
-        return code == 0 || code == ECONNRESET || code == EPIPE ? .hungUp : .failed(SystemError("socket", code))
+        return code == 0 || code == ECONNRESET || code == EPIPE ? .closedByPeer : .failed(SystemError("socket", code))
     }
 
     // MARK: Peer liveness
 
     /// Checks periodically whether the peer has closed its socket completely, and then closes the channel even if requests are pending.
     /// Call after `inputEnded()`, which does not distinguish a close from a half-close.
-    package func watchPeer() {
+    package func closeWhenPeerIsGone() {
         guard isOpen else { return }
-        KeepAlive.toSuspectPeer.set(on: descriptor)
-        checkPeerLater()
+        KeepAlive.forHalfClosedPeer.set(on: descriptor)
+        schedulePeerCheck()
     }
 
-    private func checkPeerLater() {
-        loop.after(milliseconds: Self.peerCheckMs) { [weak self] in
+    private func schedulePeerCheck() {
+        loop.after(milliseconds: Self.peerCheckIntervalMs) { [weak self] in
             guard let self, self.isOpen else { return }
-            PeerLiveness.isGone(self.loop, self.descriptor) { [weak self] gone in
+            PeerLiveness.checkWhetherPeerClosed(self.loop, self.descriptor) { [weak self] gone in
                 guard let self, self.isOpen else { return }
-                if gone { self.end(.hungUp) } else { self.checkPeerLater() }
+                if gone { self.tearDown(.closedByPeer) } else { self.schedulePeerCheck() }
             }
         }
     }
@@ -349,38 +349,38 @@ package final class Channel: Watcher, TurnEndWork {
         guard isOpen, !closesWhenSent else { return }
         closesWhenSent = true
         // If an incoming TLS handshake is unfinished, close now: a final message is not worth the cost of the handshake.
-        if outboundBytes == 0 || isTLSServer && transport?.isReady == false { return end(.closedHere) }
+        if unsentBytes == 0 || isTLSServer && transport?.isHandshakeComplete == false { return tearDown(.closedLocally) }
         // The timer retains the channel, which must not be released before it is closed.
-        loop.after(milliseconds: Self.lingerMs) { self.close() }
+        loop.after(milliseconds: Self.closeTimeoutMs) { self.close() }
     }
 
     /// Makes one attempt to send a final message before `close()`. Bytes that the kernel does not accept immediately are lost.
-    package func sendAtOnce(_ bytes: [UInt8]) {
-        guard isOpen, outboundBytes == 0, transport == nil else { return }
+    package func sendBestEffort(_ bytes: [UInt8]) {
+        guard isOpen, unsentBytes == 0, transport == nil else { return }
         _ = bytes.withUnsafeBytes { send(descriptor, $0.baseAddress, $0.count, Int32(MSG_NOSIGNAL)) }
     }
 
-    package func fail(_ error: TransportError) { end(.insecure(error)) }
+    package func fail(_ error: TransportError) { tearDown(.tlsFailed(error)) }
 
     /// Closes the channel immediately and drops unsent output.
-    package func close() { end(.closedHere) }
+    package func close() { tearDown(.closedLocally) }
 
-    private func end(_ how: ChannelEnd) {
+    private func tearDown(_ how: ChannelCloseReason) {
         guard isOpen else { return }
-        if how == .closedHere, outboundBytes == 0, let transport {
-            transport.end(into: &outbound)
-            _ = send(descriptor, outbound, outbound.count, Int32(MSG_NOSIGNAL))
+        if how == .closedLocally, unsentBytes == 0, let transport {
+            transport.appendCloseNotify(into: &outputBuffer)
+            _ = send(descriptor, outputBuffer, outputBuffer.count, Int32(MSG_NOSIGNAL))
         }
-        if let watch { loop.unwatch(watch, descriptor) }
+        if let watchID { loop.unwatch(watchID, descriptor) }
         Glibc.close(descriptor)
         descriptor = -1
-        watch = nil
-        if case .insecure = how { onTLSFailure?() }
-        (outbound, pendingPlaintext, transport, offer, onTLSFailure) = ([], [], nil, nil, nil)
-        sent = 0
-        budget = nil
+        watchID = nil
+        if case .tlsFailed = how { onTLSFailure?() }
+        (outputBuffer, pendingPlaintext, transport, makeTLSTransport, onTLSFailure) = ([], [], nil, nil, nil)
+        sentOffset = 0
+        outputBudget = nil
         let handler = self.handler
         self.handler = nil
-        handler?.ended(how)
+        handler?.channelClosed(how)
     }
 }

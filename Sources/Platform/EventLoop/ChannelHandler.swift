@@ -1,19 +1,19 @@
 package import SystemIO
 
-package enum ChannelEnd: Equatable, Sendable, CustomStringConvertible {
-    case closedHere
+package enum ChannelCloseReason: Equatable, Sendable, CustomStringConvertible {
+    case closedLocally
     /// The peer reset the connection, or closed both directions.
-    case hungUp
+    case closedByPeer
     case failed(SystemError)
     /// The TLS handshake failed, or the encrypted stream was corrupted.
-    case insecure(TransportError)
+    case tlsFailed(TransportError)
 
     package var description: String {
         switch self {
-        case .closedHere: "closed by this node"
-        case .hungUp: "closed or reset by the other side"
+        case .closedLocally: "closed by this node"
+        case .closedByPeer: "closed or reset by the other side"
         case .failed(let error): error.description
-        case .insecure(let error): error.description
+        case .tlsFailed(let error): error.description
         }
     }
 }
@@ -25,7 +25,7 @@ package protocol ChannelHandler: AnyObject {
     /// The peer will send no more data, but may still read.
     func inputEnded()
     /// The output buffer was full and has fallen to half of `highWaterBytes`. May be called reentrantly, from within `Channel.write`.
-    func drained()
+    func outputDrained()
     /// The descriptor was closed. No further events follow.
-    func ended(_ end: ChannelEnd)
+    func channelClosed(_ end: ChannelCloseReason)
 }

@@ -4,6 +4,6 @@ package final class ClosingHandler: ChannelHandler {
 
     package func received(_ bytes: UnsafeRawBufferPointer) {}
     package func inputEnded() {}
-    package func drained() {}
-    package func ended(_ end: ChannelEnd) {}
+    package func outputDrained() {}
+    package func channelClosed(_ end: ChannelCloseReason) {}
 }

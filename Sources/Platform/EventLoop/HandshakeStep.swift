@@ -6,10 +6,10 @@ final class HandshakeStep: Transport, @unchecked Sendable {
     struct Outcome: @unchecked Sendable {
         /// The transport, which the channel owns again.
         let transport: any Transport
-        var answer: [UInt8] = []
+        var replyRecords: [UInt8] = []
         /// Plaintext that followed the end of the handshake.
-        var bytes: [UInt8] = []
-        var isLast = false
+        var plaintext: [UInt8] = []
+        var isEndOfStream = false
         var error: TransportError?
     }
 
@@ -23,12 +23,12 @@ final class HandshakeStep: Transport, @unchecked Sendable {
 
     /// Runs the step on the handshake thread and calls `done` on the loop.
     func run(beside loop: EventLoop, done: @escaping (Outcome) -> Void) {
-        let awaited = loop.await(done)
-        loop.handshakes = loop.handshakes ?? HandshakeThread()
-        guard let thread = loop.handshakes else {
-            return awaited.give(Outcome(transport: transport, error: TransportError("cannot create a thread for the TLS handshake")))
+        let awaited = loop.makePromise(done)
+        loop.handshakeThread = loop.handshakeThread ?? HandshakeThread()
+        guard let thread = loop.handshakeThread else {
+            return awaited.fulfill(Outcome(transport: transport, error: TransportError("cannot create a thread for the TLS handshake")))
         }
-        thread.add { [weak self] in if let self { awaited.give(self.perform()) } }
+        thread.enqueue { [weak self] in if let self { awaited.fulfill(self.perform()) } }
     }
 
     private func perform() -> Outcome {
@@ -37,8 +37,8 @@ final class HandshakeStep: Transport, @unchecked Sendable {
         defer { room.deallocate() }
         input.withUnsafeBytes { bytes in
             do throws(TransportError) {
-                let opened = try transport.open(bytes, into: room, answering: &outcome.answer)
-                (outcome.bytes, outcome.isLast) = (Array(room[..<opened.count]), opened.isLast)
+                let opened = try transport.decrypt(bytes, into: room, answering: &outcome.replyRecords)
+                (outcome.plaintext, outcome.isEndOfStream) = (Array(room[..<opened.count]), opened.isEndOfStream)
             } catch {
                 outcome.error = error
             }
@@ -48,18 +48,18 @@ final class HandshakeStep: Transport, @unchecked Sendable {
 
     // MARK: Placeholder transport
 
-    private static let notReady = TransportError("TLS was used before the handshake completed")
+    private static let incompleteHandshakeError = TransportError("TLS was used before the handshake completed")
 
-    var isReady: Bool { false }
-    var isNode: Bool { false }
-    var agreement: NegotiatedTLS? { nil }
-    var commonName: String? { nil }
-    var fingerprint: [UInt8]? { nil }
+    var isHandshakeComplete: Bool { false }
+    var isPeerClusterNode: Bool { false }
+    var negotiatedTLS: NegotiatedTLS? { nil }
+    var peerCommonName: String? { nil }
+    var localCertificateHash: [UInt8]? { nil }
 
-    func begin(into wire: inout [UInt8]) throws(TransportError) { throw Self.notReady }
-    func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+    func beginHandshake(into wire: inout [UInt8]) throws(TransportError) { throw Self.incompleteHandshakeError }
+    func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> DecryptedBytes
-    { throw Self.notReady }
-    func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) { throw Self.notReady }
-    func end(into wire: inout [UInt8]) {}
+    { throw Self.incompleteHandshakeError }
+    func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) { throw Self.incompleteHandshakeError }
+    func appendCloseNotify(into wire: inout [UInt8]) {}
 }

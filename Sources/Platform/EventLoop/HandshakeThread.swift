@@ -8,25 +8,25 @@ import SystemIO
 /// The thread uses SCHED_BATCH, so that it does not preempt the event loops. It keeps its normal CPU share, because other nodes also need
 /// handshakes and must be able to connect to a busy machine.
 final class HandshakeThread: Sendable {
-    private let steps = Mutex<[@Sendable () -> Void]>([])
-    private let hasSteps = DispatchSemaphore(value: 0)
+    private let pendingSteps = Mutex<[@Sendable () -> Void]>([])
+    private let stepsAvailable = DispatchSemaphore(value: 0)
 
     /// Returns nil if the thread cannot be created.
-    init?() { if SystemThread.run({ self.work() }) != nil { return nil } }
+    init?() { if SystemThread.spawn({ self.runStepsForever() }) != nil { return nil } }
 
-    func add(_ step: @escaping @Sendable () -> Void) {
-        let isFirst = steps.withLock {
+    func enqueue(_ step: @escaping @Sendable () -> Void) {
+        let isFirst = pendingSteps.withLock {
             $0.append(step)
             return $0.count == 1
         }
-        if isFirst { hasSteps.signal() }
+        if isFirst { stepsAvailable.signal() }
     }
 
-    private func work() {
+    private func runStepsForever() {
         ddb_give_way("handshakes")
         while true {
-            hasSteps.wait()
-            for step in steps.withLock({ exchange(&$0, with: []) }) { step() }
+            stepsAvailable.wait()
+            for step in pendingSteps.withLock({ exchange(&$0, with: []) }) { step() }
         }
     }
 }

@@ -3,19 +3,19 @@ import Glibc
 package import SystemIO
 
 /// Accepts connections on one TCP address or on a Unix socket.
-package final class Listener: Watcher {
+package final class Listener: DescriptorWatcher {
     private static let acceptsPerEvent = 64
     private static let backlog: Int32 = 1024
     /// The pause after running out of descriptors. Without it, a pending connection would keep the socket readable and spin the loop.
-    private static let backoffMs = 100
+    private static let acceptBackoffMs = 100
 
     private let loop: EventLoop
     private let descriptor: Int32
-    private var watch: WatchID?
-    private let accepted: (Int32) -> Void
-    private let exhausted: (SystemError) -> Void
+    private var watchID: WatchID?
+    private let onAccept: (Int32) -> Void
+    private let onDescriptorsExhausted: (SystemError) -> Void
     /// A spare descriptor that is freed when descriptors run out, so that a new client can be accepted and sent an error.
-    private var reserve: Int32
+    private var spareDescriptor: Int32
     /// The listening port, chosen by the system if port 0 was requested. 0 for a Unix socket.
     package let port: UInt16
 
@@ -25,21 +25,21 @@ package final class Listener: Watcher {
         _ loop: EventLoop, host: String, port: UInt16, accepted: @escaping (Int32) -> Void,
         exhausted: @escaping (SystemError) -> Void
     ) throws(SystemError) {
-        try self.init(loop, Bound(host: host, port: port), accepted: accepted, exhausted: exhausted)
+        try self.init(loop, BoundSocket(host: host, port: port), accepted: accepted, exhausted: exhausted)
     }
 
     /// A bound, listening socket that can be passed to one listener on any loop.
-    package struct Bound: Sendable {
+    package struct BoundSocket: Sendable {
         fileprivate let descriptor: Int32
         package let port: UInt16
 
         package init(host: String, port: UInt16) throws(SystemError) {
-            descriptor = try Listener.bound(host, port)
+            descriptor = try Listener.bindAndListen(host, port)
             self.port = Listener.localPort(descriptor)
         }
     }
 
-    package convenience init(_ loop: EventLoop, _ bound: Bound, accepted: @escaping (Int32) -> Void, exhausted: @escaping (SystemError) -> Void)
+    package convenience init(_ loop: EventLoop, _ bound: BoundSocket, accepted: @escaping (Int32) -> Void, exhausted: @escaping (SystemError) -> Void)
         throws(SystemError)
     {
         try self.init(loop, bound.descriptor, port: bound.port, accepted, exhausted)
@@ -60,20 +60,20 @@ package final class Listener: Watcher {
         _ exhausted: @escaping (SystemError) -> Void
     ) throws(SystemError) {
         self.loop = loop
-        self.accepted = accepted
-        self.exhausted = exhausted
+        self.onAccept = accepted
+        self.onDescriptorsExhausted = exhausted
         self.descriptor = descriptor
         self.port = port
-        reserve = open("/dev/null", O_RDONLY | O_CLOEXEC)
+        spareDescriptor = open("/dev/null", O_RDONLY | O_CLOEXEC)
         do {
-            watch = try loop.watch(descriptor, for: .readable, self)
+            watchID = try loop.watch(descriptor, for: .readable, self)
         } catch {
-            for open in [descriptor, reserve] where open >= 0 { Glibc.close(open) }
+            for open in [descriptor, spareDescriptor] where open >= 0 { Glibc.close(open) }
             throw error
         }
     }
 
-    private static func bound(_ host: String, _ port: UInt16) throws(SystemError) -> Int32 {
+    private static func bindAndListen(_ host: String, _ port: UInt16) throws(SystemError) -> Int32 {
         let addresses = try Resolver.addresses(host: host, port: port, passive: true)
         var failure = SystemError("bind", EADDRNOTAVAIL)
         for address in addresses {
@@ -101,15 +101,15 @@ package final class Listener: Watcher {
         }
     }
 
-    package func became(_ ready: Readiness) {
+    package func handleReadiness(_ ready: Readiness) {
         for _ in 0..<Self.acceptsPerEvent {
-            guard watch != nil else { return }
+            guard watchID != nil else { return }
             let socket = ddb_accept(descriptor)
             if socket >= 0 {
                 var on: Int32 = 1
                 setsockopt(socket, Int32(IPPROTO_TCP), TCP_NODELAY, &on, socklen_t(MemoryLayout<Int32>.size))
-                KeepAlive.toClient.set(on: socket)
-                accepted(socket)
+                KeepAlive.forIncoming.set(on: socket)
+                onAccept(socket)
             } else if errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS {
                 return rejectConnection(SystemError("accept"))
             } else if errno == EAGAIN {
@@ -120,7 +120,7 @@ package final class Listener: Watcher {
     }
 
     private func rejectConnection(_ error: SystemError) {
-        if reserve >= 0 { Glibc.close(reserve) }
+        if spareDescriptor >= 0 { Glibc.close(spareDescriptor) }
         let socket = ddb_accept(descriptor)
         if socket >= 0 {
             let explanation: StaticString =
@@ -128,22 +128,22 @@ package final class Listener: Watcher {
             _ = send(socket, explanation.utf8Start, explanation.utf8CodeUnitCount, Int32(MSG_NOSIGNAL))
             Glibc.close(socket)
         }
-        reserve = open("/dev/null", O_RDONLY | O_CLOEXEC)
-        exhausted(error)
-        if let watch { loop.change(watch, of: descriptor, to: []) }
-        loop.after(milliseconds: Self.backoffMs) { [weak self] in
-            guard let self, let watch = self.watch else { return }
-            self.loop.change(watch, of: self.descriptor, to: .readable)
+        spareDescriptor = open("/dev/null", O_RDONLY | O_CLOEXEC)
+        onDescriptorsExhausted(error)
+        if let watchID { loop.changeInterest(watchID, of: descriptor, to: []) }
+        loop.after(milliseconds: Self.acceptBackoffMs) { [weak self] in
+            guard let self, let watch = self.watchID else { return }
+            self.loop.changeInterest(watch, of: self.descriptor, to: .readable)
         }
     }
 
     /// Stops listening. Accepted connections stay open.
     package func close() {
-        guard let watch else { return }
-        loop.unwatch(watch, descriptor)
-        self.watch = nil
+        guard let watchID else { return }
+        loop.unwatch(watchID, descriptor)
+        self.watchID = nil
         Glibc.close(descriptor)
-        if reserve >= 0 { Glibc.close(reserve) }
-        reserve = -1
+        if spareDescriptor >= 0 { Glibc.close(spareDescriptor) }
+        spareDescriptor = -1
     }
 }

@@ -4,16 +4,16 @@ import Synchronization
 /// A handle with which any thread can run a closure on a loop, any number of times. Releasing the handle releases the closure.
 package final class LoopCallback: Sendable {
     private let inbox: LoopInbox
-    private let number: UInt64
+    private let callbackID: UInt64
 
     fileprivate init(_ inbox: LoopInbox, _ number: UInt64) {
         self.inbox = inbox
-        self.number = number
+        self.callbackID = number
     }
 
-    deinit { inbox.post(.forget(number)) }
+    deinit { inbox.post(.releaseCallback(callbackID)) }
 
-    package func call() { inbox.post(.call(number)) }
+    package func call() { inbox.post(.runCallback(callbackID)) }
 }
 
 /// A one-shot promise. Any thread may supply the value, which is delivered to a callback on the loop.
@@ -30,7 +30,7 @@ package final class LoopPromise<Value: Sendable>: Sendable {
         self.callback = callback
     }
 
-    package func give(_ value: Value) {
+    package func fulfill(_ value: Value) {
         box.value.withLock { $0 = value }
         callback.call()
     }
@@ -38,12 +38,12 @@ package final class LoopPromise<Value: Sendable>: Sendable {
 
 extension EventLoop {
     /// Returns a handle that runs `body` on this loop each time it is called.
-    package func callback(_ body: @escaping () -> Void) -> LoopCallback { LoopCallback(inbox, remember(body)) }
+    package func makeCallback(_ body: @escaping () -> Void) -> LoopCallback { LoopCallback(inbox, registerCallback(body)) }
 
     /// Returns a promise whose value is passed to `done` on this loop. If the promise is released without a value, `done` is never called.
-    package func await<Value: Sendable>(_ done: @escaping (Value) -> Void) -> LoopPromise<Value> {
+    package func makePromise<Value: Sendable>(_ done: @escaping (Value) -> Void) -> LoopPromise<Value> {
         let box = LoopPromise<Value>.Box()
-        let callback = callback {
+        let callback = makeCallback {
             let value = box.value.withLock { value in
                 defer { value = nil }
                 return value
@@ -55,7 +55,7 @@ extension EventLoop {
 
     /// Runs `work` on another queue, then calls `done` with the result on this loop.
     package func run<Value: Sendable>(on queue: DispatchQueue, _ work: @escaping @Sendable () -> Value, done: @escaping (Value) -> Void) {
-        let awaited = self.await(done)
-        queue.async { awaited.give(work()) }
+        let awaited = self.makePromise(done)
+        queue.async { awaited.fulfill(work()) }
     }
 }

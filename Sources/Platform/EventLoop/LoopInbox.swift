@@ -6,23 +6,23 @@ import SystemIO
 /// A FIFO queue through which other threads submit work to a loop.
 package final class LoopInbox: Sendable {
     enum Item {
-        case work(@Sendable () -> Void)
+        case runClosure(@Sendable () -> Void)
         /// The number is the ID that `EventLoop.registerCallback` returned.
-        case call(UInt64)
-        case forget(UInt64)
+        case runCallback(UInt64)
+        case releaseCallback(UInt64)
     }
 
     private let items = Mutex<[Item]>([])
     /// An eventfd that is readable while items are queued.
-    let wake: Int32
+    let wakeDescriptor: Int32
 
     init() throws(SystemError) {
-        wake = ddb_event()
-        guard wake >= 0 else { throw SystemError("eventfd") }
+        wakeDescriptor = ddb_event()
+        guard wakeDescriptor >= 0 else { throw SystemError("eventfd") }
     }
 
     /// Runs `body` on the loop, like an event handler.
-    package func post(_ body: @escaping @Sendable () -> Void) { post(.work(body)) }
+    package func post(_ body: @escaping @Sendable () -> Void) { post(.runClosure(body)) }
 
     func post(_ item: Item) {
         let isFirst = items.withLock {
@@ -31,13 +31,13 @@ package final class LoopInbox: Sendable {
         }
         guard isFirst else { return }
         var one: UInt64 = 1
-        _ = write(wake, &one, MemoryLayout<UInt64>.size)
+        _ = write(wakeDescriptor, &one, MemoryLayout<UInt64>.size)
     }
 
-    func take() -> [Item] {
+    func dequeueAll() -> [Item] {
         // Reset the eventfd first, so that an item posted from now on wakes the loop again.
         var count: UInt64 = 0
-        _ = read(wake, &count, MemoryLayout<UInt64>.size)
+        _ = read(wakeDescriptor, &count, MemoryLayout<UInt64>.size)
         return items.withLock { items in
             defer { items = [] }
             return items

@@ -3,12 +3,12 @@ import Glibc
 /// Identifies the host at the other end of a connection, as far as its address allows.
 package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
     /// The four bytes of an IPv4 address, or the /64 prefix of an IPv6 address, because one host can use the whole prefix. Empty if unknown.
-    private let bytes: [UInt8]
+    private let addressBytes: [UInt8]
 
-    package init(bytes: [UInt8]) { self.bytes = bytes }
+    package init(bytes: [UInt8]) { self.addressBytes = bytes }
 
     /// False for Unix sockets.
-    package var isKnown: Bool { !bytes.isEmpty }
+    package var hasIPAddress: Bool { !addressBytes.isEmpty }
 
     package init(of descriptor: Int32) {
         var address = [UInt8](repeating: 0, count: MemoryLayout<sockaddr_storage>.size)
@@ -20,13 +20,13 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
         let family = Int32(address[0]) | Int32(address[1]) << 8
         let isMapped = address[8..<18].allSatisfy { $0 == 0 } && address[18] == 0xFF && address[19] == 0xFF
         switch (result, family) {
-        case (0, AF_INET): bytes = Array(address[4..<8])
-        case (0, AF_INET6): bytes = Array(isMapped ? address[20..<24] : address[8..<16])
-        default: bytes = []
+        case (0, AF_INET): addressBytes = Array(address[4..<8])
+        case (0, AF_INET6): addressBytes = Array(isMapped ? address[20..<24] : address[8..<16])
+        default: addressBytes = []
         }
     }
 
-    static func isLocal(_ descriptor: Int32) -> Bool {
+    static func isUnixSocket(_ descriptor: Int32) -> Bool {
         var family = sockaddr()
         var size = socklen_t(MemoryLayout<sockaddr>.size)
         return getsockname(descriptor, &family, &size) == 0 && Int32(family.sa_family) == AF_UNIX
@@ -53,9 +53,9 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
     }
 
     package var description: String {
-        switch bytes.count {
-        case 4: bytes.map { "\($0)" }.joined(separator: ".")
-        case 8: stride(from: 0, to: 8, by: 2).map { String(Int(bytes[$0]) << 8 | Int(bytes[$0 + 1]), radix: 16) }.joined(separator: ":") + "::/64"
+        switch addressBytes.count {
+        case 4: addressBytes.map { "\($0)" }.joined(separator: ".")
+        case 8: stride(from: 0, to: 8, by: 2).map { String(Int(addressBytes[$0]) << 8 | Int(addressBytes[$0 + 1]), radix: 16) }.joined(separator: ":") + "::/64"
         default: "unknown"
         }
     }

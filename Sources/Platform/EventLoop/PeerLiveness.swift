@@ -9,18 +9,18 @@ enum PeerLiveness {
     private static let queue = DispatchQueue(label: "ddbnode.peer-presence", qos: .utility)
 
     /// Calls `done` on the loop, with true if the peer is local and no process holds its socket any longer.
-    static func isGone(_ loop: EventLoop, _ descriptor: Int32, done: @escaping (Bool) -> Void) {
+    static func checkWhetherPeerClosed(_ loop: EventLoop, _ descriptor: Int32, done: @escaping (Bool) -> Void) {
         guard let own = endpoint(descriptor, getsockname), let peer = endpoint(descriptor, getpeername), own.isLoopback, peer.isLoopback else {
             return done(false)
         }
-        loop.run(on: queue, { !isHeld(local: peer.text, remote: own.text, table: peer.isV6 ? "/proc/net/tcp6" : "/proc/net/tcp") }, done: done)
+        loop.run(on: queue, { !isSocketOpenInAnyProcess(local: peer.procNetAddress, remote: own.procNetAddress, table: peer.isIPv6 ? "/proc/net/tcp6" : "/proc/net/tcp") }, done: done)
     }
 
     private struct Endpoint: Sendable {
         /// The endpoint in the format of `/proc/net/tcp`, such as `0100007F:1B59`.
-        let text: String
+        let procNetAddress: String
         let isLoopback: Bool
-        let isV6: Bool
+        let isIPv6: Bool
     }
 
     private static func endpoint(
@@ -36,14 +36,14 @@ enum PeerLiveness {
         let family = Int32(bytes[0]) | Int32(bytes[1]) << 8
         let port = hex(bytes[2]) + hex(bytes[3])
         if family == AF_INET {
-            return Endpoint(text: bytes[4..<8].reversed().map(hex).joined() + ":" + port, isLoopback: bytes[4] == 127, isV6: false)
+            return Endpoint(procNetAddress: bytes[4..<8].reversed().map(hex).joined() + ":" + port, isLoopback: bytes[4] == 127, isIPv6: false)
         }
         guard family == AF_INET6 else { return nil }
         let address = bytes[8..<24]
         // The kernel prints 32-bit words in host byte order.
         let text = stride(from: 8, to: 24, by: 4).map { bytes[$0..<($0 + 4)].reversed().map(hex).joined() }.joined()
         let isLoopback = address.dropLast().allSatisfy { $0 == 0 } && address.last == 1
-        return Endpoint(text: text + ":" + port, isLoopback: isLoopback, isV6: true)
+        return Endpoint(procNetAddress: text + ":" + port, isLoopback: isLoopback, isIPv6: true)
     }
 
     private static func hex(_ byte: UInt8) -> String {
@@ -52,7 +52,7 @@ enum PeerLiveness {
     }
 
     /// Returns true if the socket table cannot be read.
-    private static func isHeld(local: String, remote: String, table: String) -> Bool {
+    private static func isSocketOpenInAnyProcess(local: String, remote: String, table: String) -> Bool {
         guard let file = fopen(table, "re") else { return true }
         defer { fclose(file) }
         var line: UnsafeMutablePointer<CChar>?

@@ -8,7 +8,7 @@ import Glibc
     package init() { signal(SIGPIPE, SIG_IGN) }
 
     /// Calls `action` on the loop each time the process receives `number`.
-    package func on(_ number: Int32, _ action: @escaping @LoopActor () -> Void) {
+    package func addHandler(_ number: Int32, _ action: @escaping @LoopActor () -> Void) {
         signal(number, SIG_IGN)
         let source = DispatchSource.makeSignalSource(signal: number, queue: LoopActor.queue)
         source.setEventHandler { action() }

@@ -19,7 +19,7 @@ struct TimerHeap<Action> {
     private var lastID: UInt64 = 0
 
     /// The earliest deadline, in nanoseconds on the monotonic clock. A cancelled entry can make it too early, but never too late.
-    var soonest: UInt64? { entries.min?.deadline }
+    var earliestDeadline: UInt64? { entries.min?.deadline }
 
     mutating func insert(deadline: UInt64, _ action: Action) -> TimerID {
         lastID += 1

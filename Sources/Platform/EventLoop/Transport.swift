@@ -1,25 +1,25 @@
 /// The TLS layer between a channel and its socket. A transport belongs to one loop at a time.
 package protocol Transport: AnyObject {
     /// Whether the handshake is complete. Writes are buffered until then.
-    var isReady: Bool { get }
+    var isHandshakeComplete: Bool { get }
     /// Whether the handshake authenticated the peer as a node of this cluster.
-    var isNode: Bool { get }
+    var isPeerClusterNode: Bool { get }
 
     /// The negotiated parameters, or nil before the handshake completes.
-    var agreement: NegotiatedTLS? { get }
+    var negotiatedTLS: NegotiatedTLS? { get }
     /// The common name (CN) in the peer's certificate, or nil if the peer presented no valid certificate.
-    var commonName: String? { get }
+    var peerCommonName: String? { get }
     /// The SHA-256 hash of the local certificate, or nil if there is none.
-    var fingerprint: [UInt8]? { get }
+    var localCertificateHash: [UInt8]? { get }
 
     /// Appends the first handshake message to `wire`.
-    func begin(into wire: inout [UInt8]) throws(TransportError)
+    func beginHandshake(into wire: inout [UInt8]) throws(TransportError)
     /// Decrypts received bytes into `room`, which must be one record larger than `bytes`. Appends any protocol response to `wire`.
-    func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+    func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> DecryptedBytes
-    func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError)
+    func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError)
     /// Appends the notification that no more data will be sent.
-    func end(into wire: inout [UInt8])
+    func appendCloseNotify(into wire: inout [UInt8])
 }
 
 /// The negotiated TLS parameters of a connection, and the identity in the peer's certificate.
@@ -47,9 +47,9 @@ package struct CertificateNames: Hashable, Sendable {
 package struct DecryptedBytes: Equatable, Sendable {
     package let count: Int
     /// Whether the peer has signalled the end of its data.
-    package let isLast: Bool
+    package let isEndOfStream: Bool
 
-    package init(count: Int, isLast: Bool) { (self.count, self.isLast) = (count, isLast) }
+    package init(count: Int, isLast: Bool) { (self.count, self.isEndOfStream) = (count, isLast) }
 }
 
 /// A TLS failure that makes the connection unusable.
@@ -65,9 +65,9 @@ package struct Connection: @unchecked Sendable {
     /// Owned exclusively by this value.
     package let transport: (any Transport)?
     /// TLS records that have not been sent yet.
-    let unsent: [UInt8]
+    let unsentTLSRecords: [UInt8]
 
     package init(_ descriptor: Int32, _ transport: (any Transport)? = nil, unsent: [UInt8] = []) {
-        (self.descriptor, self.transport, self.unsent) = (descriptor, transport, unsent)
+        (self.descriptor, self.transport, self.unsentTLSRecords) = (descriptor, transport, unsent)
     }
 }

@@ -1,7 +1,7 @@
 /// One error in a configuration.
 package struct Problem: Sendable, Hashable, CustomStringConvertible {
     /// The file path as given. Nil for command-line flags and for missing settings.
-    package let source: String?
+    package let filePath: String?
     /// The 1-based line number, or nil if the error has no single line.
     package let line: Int?
     /// The 1-based column, in characters.
@@ -11,8 +11,8 @@ package struct Problem: Sendable, Hashable, CustomStringConvertible {
     /// Describes the error and how to fix it.
     package let message: String
 
-    init(source: String? = nil, place: Place? = nil, key: String? = nil, message: String) {
-        self.source = source
+    init(source: String? = nil, place: TextLocation? = nil, key: String? = nil, message: String) {
+        self.filePath = source
         self.line = place?.line
         self.column = place?.column
         self.key = key
@@ -21,7 +21,7 @@ package struct Problem: Sendable, Hashable, CustomStringConvertible {
 
     /// For example, `node.json:12: limits.lineBytes: must be 1024 to 1073741824, is "many"`. The column is included only if there is no key.
     package var description: String {
-        let place = [source, line.map(String.init), key == nil ? column.map(String.init) : nil].compactMap(\.self).joined(separator: ":")
+        let place = [filePath, line.map(String.init), key == nil ? column.map(String.init) : nil].compactMap(\.self).joined(separator: ":")
         return [place.isEmpty ? nil : place, key, message].compactMap(\.self).joined(separator: ": ")
     }
 }
@@ -29,7 +29,7 @@ package struct Problem: Sendable, Hashable, CustomStringConvertible {
 /// All errors in a configuration, in file order. Never empty.
 package struct ConfigProblems: Error, Sendable, Equatable, CustomStringConvertible {
     /// The maximum number of errors listed. The rest are only counted.
-    package static let listedMax = 100
+    package static let listedProblemsMax = 100
 
     package let problems: [Problem]
 
@@ -41,7 +41,7 @@ package struct ConfigProblems: Error, Sendable, Equatable, CustomStringConvertib
 
     /// One error per line, without a trailing newline.
     package var description: String {
-        let listed = problems.prefix(Self.listedMax).map(\.description)
+        let listed = problems.prefix(Self.listedProblemsMax).map(\.description)
         let others = problems.count - listed.count
         return (listed + (others > 0 ? ["and \(others) more problems"] : [])).joined(separator: "\n")
     }

@@ -9,9 +9,9 @@ struct FileContent {
     }
 
     let bytes: [UInt8]
-    let isOpenToOthers: Bool
+    let isAccessibleToOthers: Bool
     /// False if the owner is this process's user or root.
-    let isOthers: Bool
+    let isOwnedByAnotherUser: Bool
 
     static func read(_ path: String, bytesMax: Int) throws(Failure) -> FileContent {
         let descriptor = open(path, O_RDONLY | O_CLOEXEC)
@@ -24,7 +24,7 @@ struct FileContent {
             throw error.code == EFBIG ? Failure(explanation: "is longer than \(bytesMax) bytes") : Failure(errno: error.code)
         }
         return FileContent(
-            bytes: bytes, isOpenToOthers: status.st_mode & 0o077 != 0, isOthers: status.st_uid != geteuid() && status.st_uid != 0)
+            bytes: bytes, isAccessibleToOthers: status.st_mode & 0o077 != 0, isOwnedByAnotherUser: status.st_uid != geteuid() && status.st_uid != 0)
     }
 }
 

@@ -2,37 +2,37 @@
 struct JSONCursor {
     private let bytes: [UInt8]
     private var index = 0
-    private(set) var place = Place(line: 1, column: 1)
+    private(set) var location = TextLocation(line: 1, column: 1)
     /// The recoverable errors found so far.
     private(set) var problems: [JSONProblem] = []
 
     /// The bytes must be valid UTF-8.
     init(bytes: [UInt8]) { self.bytes = bytes }
 
-    var peek: UInt8? { index < bytes.count ? bytes[index] : nil }
+    var currentByte: UInt8? { index < bytes.count ? bytes[index] : nil }
 
     /// A description of the current token, for "expected …, found …" messages.
-    var found: String {
+    var tokenDescription: String {
         guard index < bytes.count else { return "the end of the file" }
-        let end = bytes[index...].firstIndex { Self.isBlank($0) || Self.isPunctuation($0) } ?? bytes.count
+        let end = bytes[index...].firstIndex { Self.isWhitespace($0) || Self.isPunctuation($0) } ?? bytes.count
         return quoted(String(decoding: bytes[index..<max(end, index + 1)], as: UTF8.self))
     }
 
-    func problem(_ message: String) -> JSONProblem { JSONProblem(place: place, message: message) }
+    func makeProblem(_ message: String) -> JSONProblem { JSONProblem(location: location, message: message) }
 
-    mutating func note(_ message: String, at place: Place) { problems.append(JSONProblem(place: place, message: message)) }
+    mutating func recordProblem(_ message: String, at place: TextLocation) { problems.append(JSONProblem(location: place, message: message)) }
 
     func starts(with prefix: [UInt8]) -> Bool { bytes[index...].starts(with: prefix) }
 
     /// Consumes the current byte, if there is one.
     mutating func advance() {
-        guard let byte = peek else { return }
+        guard let byte = currentByte else { return }
         index += 1
         if byte == UInt8(ascii: "\n") {
-            place = Place(line: place.line + 1, column: 1)
-        } else if peek.map({ $0 & 0xC0 != 0x80 }) ?? true {
+            location = TextLocation(line: location.line + 1, column: 1)
+        } else if currentByte.map({ $0 & 0xC0 != 0x80 }) ?? true {
             // UTF-8 continuation bytes do not advance the column.
-            place.column += 1
+            location.column += 1
         }
     }
 
@@ -42,16 +42,16 @@ struct JSONCursor {
 
     /// Consumes `scalar` if it is the current character.
     mutating func skip(_ scalar: Unicode.Scalar) -> Bool {
-        guard peek == UInt8(ascii: scalar) else { return false }
+        guard currentByte == UInt8(ascii: scalar) else { return false }
         advance()
         return true
     }
 
     /// Skips whitespace and comments, recording each comment as an error.
-    mutating func skipBlank() throws(JSONProblem) {
-        while let byte = peek {
+    mutating func skipWhitespace() throws(JSONProblem) {
+        while let byte = currentByte {
             switch byte {
-            case _ where Self.isBlank(byte): advance()
+            case _ where Self.isWhitespace(byte): advance()
             case UInt8(ascii: "#"), UInt8(ascii: "/"): try skipComment()
             default: return
             }
@@ -59,68 +59,68 @@ struct JSONCursor {
     }
 
     private mutating func skipComment() throws(JSONProblem) {
-        let start = place
+        let start = location
         if starts(with: Array("/*".utf8)) {
             while !starts(with: Array("*/".utf8)) {
-                guard peek != nil else { throw JSONProblem(place: start, message: "a comment without an end; JSON has no comments") }
+                guard currentByte != nil else { throw JSONProblem(location: start, message: "a comment without an end; JSON has no comments") }
                 advance()
             }
             advance()
             advance()
-        } else if starts(with: Array("//".utf8)) || peek == UInt8(ascii: "#") {
-            while let byte = peek, byte != UInt8(ascii: "\n") { advance() }
+        } else if starts(with: Array("//".utf8)) || currentByte == UInt8(ascii: "#") {
+            while let byte = currentByte, byte != UInt8(ascii: "\n") { advance() }
         } else {
-            throw problem("expected a value, found \(found)")
+            throw makeProblem("expected a value, found \(tokenDescription)")
         }
-        note("JSON has no comments: take this one out (a key that is null counts as not given)", at: start)
+        recordProblem("JSON has no comments: take this one out (a key that is null counts as not given)", at: start)
     }
 
-    mutating func literal() throws(JSONProblem) -> JSONValue.Content {
+    mutating func scanLiteral() throws(JSONProblem) -> JSONValue.Content {
         for (word, content) in [("true", JSONValue.Content.bool(true)), ("false", .bool(false)), ("null", .null)]
-        where found == quoted(word) {
+        where tokenDescription == quoted(word) {
             advance(by: word.utf8.count)
             return content
         }
-        throw problem("expected a value, found \(found) (text stands in double quotes)")
+        throw makeProblem("expected a value, found \(tokenDescription) (text stands in double quotes)")
     }
 
     /// Scans a number and returns its source text.
-    mutating func number() throws(JSONProblem) -> String {
+    mutating func scanNumber() throws(JSONProblem) -> String {
         let start = index
-        let end = bytes[index...].firstIndex { Self.isBlank($0) || Self.isPunctuation($0) } ?? bytes.count
+        let end = bytes[index...].firstIndex { Self.isWhitespace($0) || Self.isPunctuation($0) } ?? bytes.count
         let text = String(decoding: bytes[start..<end], as: UTF8.self)
-        guard Self.isNumber(bytes[start..<end]) else { throw problem("\(quoted(text)) is no JSON number (text stands in double quotes)") }
+        guard Self.isNumber(bytes[start..<end]) else { throw makeProblem("\(quoted(text)) is no JSON number (text stands in double quotes)") }
         advance(by: end - start)
         return text
     }
 
     /// Scans the string at the current position and returns it unescaped.
-    mutating func string() throws(JSONProblem) -> String {
-        let start = place
+    mutating func scanString() throws(JSONProblem) -> String {
+        let start = location
         var out: [UInt8] = []
         advance()
-        while let byte = peek {
+        while let byte = currentByte {
             switch byte {
             case UInt8(ascii: "\""):
                 advance()
                 return String(decoding: out, as: UTF8.self)
             case UInt8(ascii: "\\"):
-                out.append(contentsOf: String(try escape()).utf8)
+                out.append(contentsOf: String(try scanEscape()).utf8)
             case 0..<0x20:
                 let what = byte == UInt8(ascii: "\n") ? "a string must end on its line" : "a control character in a string"
-                throw JSONProblem(place: byte == UInt8(ascii: "\n") ? start : place, message: "\(what): write line breaks as \\n, tabs as \\t")
+                throw JSONProblem(location: byte == UInt8(ascii: "\n") ? start : location, message: "\(what): write line breaks as \\n, tabs as \\t")
             default:
                 out.append(byte)
                 advance()
             }
         }
-        throw JSONProblem(place: start, message: "a string without an end: the closing double quote is missing")
+        throw JSONProblem(location: start, message: "a string without an end: the closing double quote is missing")
     }
 
-    private mutating func escape() throws(JSONProblem) -> Unicode.Scalar {
-        let start = place
+    private mutating func scanEscape() throws(JSONProblem) -> Unicode.Scalar {
+        let start = location
         advance()
-        let letter = peek
+        let letter = currentByte
         if letter != nil { advance() }
         switch letter {
         case UInt8(ascii: "\""): return "\""
@@ -132,29 +132,29 @@ struct JSONCursor {
         case UInt8(ascii: "r"): return "\r"
         case UInt8(ascii: "t"): return "\t"
         case UInt8(ascii: "u"):
-            if let scalar = unicodeEscape() { return scalar }
-            throw JSONProblem(place: start, message: "\\u takes four hexadecimal digits that name a character")
+            if let scalar = scanUnicodeEscape() { return scalar }
+            throw JSONProblem(location: start, message: "\\u takes four hexadecimal digits that name a character")
         default:
-            throw JSONProblem(place: start, message: "unknown escape in a string: a backslash itself is written \\\\")
+            throw JSONProblem(location: start, message: "unknown escape in a string: a backslash itself is written \\\\")
         }
     }
 
     /// Scans the text after `\u`: one UTF-16 code unit or a surrogate pair.
-    private mutating func unicodeEscape() -> Unicode.Scalar? {
-        guard let first = hexDigits() else { return nil }
+    private mutating func scanUnicodeEscape() -> Unicode.Scalar? {
+        guard let first = scanHexCodeUnit() else { return nil }
         guard UTF16.isLeadSurrogate(first) else { return Unicode.Scalar(first) }
-        guard skip("\\"), skip("u"), let second = hexDigits(), UTF16.isTrailSurrogate(second) else { return nil }
+        guard skip("\\"), skip("u"), let second = scanHexCodeUnit(), UTF16.isTrailSurrogate(second) else { return nil }
         return UTF16.decode(UTF16.EncodedScalar([first, second]))
     }
 
-    private mutating func hexDigits() -> UInt16? {
+    private mutating func scanHexCodeUnit() -> UInt16? {
         let digits = bytes[index...].prefix(4)
         guard digits.count == 4, digits.allSatisfy({ Unicode.Scalar($0).properties.isASCIIHexDigit }) else { return nil }
         advance(by: 4)
         return UInt16(String(decoding: digits, as: UTF8.self), radix: 16)
     }
 
-    private static func isBlank(_ byte: UInt8) -> Bool {
+    private static func isWhitespace(_ byte: UInt8) -> Bool {
         byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t") || byte == UInt8(ascii: "\r") || byte == UInt8(ascii: "\n")
     }
 

@@ -1,5 +1,5 @@
 /// A location in a text file. Lines and columns start at 1.
-struct Place: Hashable, Sendable {
+struct TextLocation: Hashable, Sendable {
     var line: Int
     /// Counted in Unicode scalars, not bytes.
     var column: Int
@@ -18,19 +18,19 @@ struct JSONValue: Sendable {
     }
 
     let content: Content
-    let place: Place
+    let location: TextLocation
 }
 
 /// A key of a JSON object and its value.
 struct JSONMember: Sendable {
     let name: String
-    let place: Place
+    let location: TextLocation
     let value: JSONValue
 }
 
 extension JSONValue.Content {
     /// A short, single-line rendering for messages such as `must be a number, is "many"`.
-    var shown: String {
+    var displayText: String {
         switch self {
         case .null: "null"
         case .bool(let value): String(value)

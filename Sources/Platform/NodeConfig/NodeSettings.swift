@@ -9,21 +9,21 @@ package struct NodeSettings: Sendable, Equatable {
     package var id: NodeID?
     /// The address for clients and other nodes. If nil, a slave or witness uses the first free port after 7001 on 127.0.0.1. Port 0 selects
     /// any free port.
-    package var listen: NodeAddress?
+    package var listenAddress: NodeAddress?
     /// The address announced to clients and other nodes. Nil means `listenAddress`. Required if that is a wildcard address.
-    package var advertise: NodeAddress?
+    package var advertisedAddress: NodeAddress?
     package var mysql = MySQLSettings()
     package var http = HTTPSettings()
     /// The master's address. Required for a slave or witness, and nil for a master.
-    package var master: NodeAddress?
+    package var masterAddress: NodeAddress?
     /// Nil means `./ddbnode-data/node-<port>`.
-    package var data: String?
+    package var dataDirectory: String?
     package var cluster = ClusterSettings()
     package var tls = TLSSettings()
     package var authentication = Authentication.none
     package var database = DatabaseSettings()
     /// The number of threads that serve clients. If nil, `clientLoopCount` derives it from the number of cores.
-    package var loops: Int?
+    package var configuredLoopCount: Int?
     package var pool = PoolSettings()
     package var limits = LimitSettings()
     package var session = SessionSettings()
@@ -49,7 +49,7 @@ package struct NodeSettings: Sendable, Equatable {
     mutating func fillRoleDefaults() {
         switch role {
         case .master:
-            listen = listen ?? NodeAddress(host: "127.0.0.1", port: 7001)
+            listenAddress = listenAddress ?? NodeAddress(host: "127.0.0.1", port: 7001)
         case .slave, .witness:
             break
         }
@@ -58,12 +58,12 @@ package struct NodeSettings: Sendable, Equatable {
 
 /// Settings for the MySQL protocol listener.
 package struct MySQLSettings: Sendable, Equatable {
-    package var listen = ListenMode.automatic
+    package var listenMode = ListenMode.automatic
     /// The path of an additional Unix socket.
-    package var socket: String?
+    package var socketPath: String?
     /// The address announced to clients. Nil means the first address of `listenMode`.
-    package var advertise: NodeAddress?
-    package var multiStatements = true
+    package var advertisedAddress: NodeAddress?
+    package var allowsMultiStatements = true
 
     /// The offset from the node's port to the default MySQL port on loopback.
     package static let portOffset: UInt16 = 100
@@ -71,7 +71,7 @@ package struct MySQLSettings: Sendable, Equatable {
 
 /// Settings for the HTTP listener, which serves load balancers, Prometheus and browsers.
 package struct HTTPSettings: Sendable, Equatable {
-    package var listen = ListenMode.automatic
+    package var listenMode = ListenMode.automatic
     /// This node's labels. An HTTP health check with `tag_<name>=<value>` parameters passes only if they match these labels.
     package var tags: [String: String] = [:]
 
@@ -81,8 +81,8 @@ package struct HTTPSettings: Sendable, Equatable {
 /// Settings for the hook that runs on audit events.
 package struct EventSettings: Sendable, Equatable {
     /// The program and its arguments. Empty disables the hook.
-    package var command: [String] = []
-    package var timeoutMs = 10_000
+    package var hookCommand: [String] = []
+    package var hookTimeoutMs = 10_000
 }
 
 package enum ListenMode: Sendable, Equatable {
@@ -115,22 +115,22 @@ package enum TLSVersion: String, Sendable, CaseIterable {
 }
 
 package struct TLSSettings: Sendable, Equatable {
-    package var nodes = NodeEncryption.require
-    package var clients = ClientEncryption.prefer
+    package var nodeEncryption = NodeEncryption.require
+    package var clientEncryption = ClientEncryption.prefer
     /// The PEM files of the certificate and key. If nil, the node uses the certificate that it generated at its first start.
-    package var certificate: String?
-    package var key: String?
+    package var certificatePath: String?
+    package var keyPath: String?
     /// The CA certificates and the revocation list for client certificates. Without CAs, the node requests no client certificates.
-    package var authorities: String?
-    package var revocations: String?
+    package var caCertificatesPath: String?
+    package var revocationListsPath: String?
     /// A client whose certificate has one of these common names gets operator access.
-    package var operators: [String] = []
-    package var version = TLSVersion.tls12
+    package var operatorCommonNames: [String] = []
+    package var minimumVersion = TLSVersion.tls12
     package var ciphers: String?
-    package var groups: String?
+    package var keyExchangeGroups: String?
 
     /// Compares bytes instead of using Unicode equivalence, because a CA may issue a lookalike name to a different subject.
-    package func isOperator(_ name: String) -> Bool { operators.contains { $0.utf8.elementsEqual(name.utf8) } }
+    package func isOperator(_ name: String) -> Bool { operatorCommonNames.contains { $0.utf8.elementsEqual(name.utf8) } }
 }
 
 /// The name and secret that the nodes of a cluster share.
@@ -163,13 +163,13 @@ package enum Authentication: String, Sendable, CaseIterable {
 package struct DatabaseSettings: Sendable, Equatable {
     package var mode = DatabaseMode.private
     /// The path of mariadbd, or nil to search for it. This, `installProgramPath` and `options` apply only in private mode.
-    package var program: String?
+    package var serverProgramPath: String?
     /// The path of mariadb-install-db, or nil to search for it.
-    package var installProgram: String?
+    package var installProgramPath: String?
     /// Additional mariadbd options.
     package var options: [DatabaseOption] = []
     /// The server's Unix socket. External mode requires either this or `host`.
-    package var socket: String?
+    package var socketPath: String?
     package var host: String?
     package var port = 3306
     /// The account that the node logs in with. Required in external mode.
@@ -204,22 +204,22 @@ package struct DatabaseOption: Sendable, Hashable {
 package struct PoolSettings: Sendable, Equatable {
     package var connectionsMax = 64
     /// The time after which an idle connection is closed.
-    package var idleMs = 60_000
+    package var idleTimeoutMs = 60_000
 }
 
 /// Resource limits for clients.
 package struct LimitSettings: Sendable, Equatable {
     package var connectionsMax = 10_000
-    package var lineBytes = 16 << 20
+    package var requestBytesMax = 16 << 20
 
-    package var pipelinedRequests = 1024
+    package var pipelinedRequestsMax = 1024
     /// 0 disables the timeout.
-    package var idleMs = 0
+    package var idleTimeoutMs = 0
     /// 0 disables the timeout.
-    package var statementMs = 0
+    package var statementTimeoutMs = 0
     package var outputBufferBytes = 1 << 20
-    package var allRequestBytes = 256 << 20
-    package var allOutputBytes = 256 << 20
+    package var totalRequestBytesMax = 256 << 20
+    package var totalOutputBytesMax = 256 << 20
 
     /// The node warns if free disk space falls below this. Nil means a tenth of the disk, but at most 10 GiB.
     package var diskFreeBytesMin: Int?
@@ -227,10 +227,10 @@ package struct LimitSettings: Sendable, Equatable {
 
 /// Settings for client sessions.
 package struct SessionSettings: Sendable, Equatable {
-    package var readYourWritesMs = 5000
-    package var multiStatements = false
+    package var readYourWritesTimeoutMs = 5000
+    package var allowsMultiStatements = false
     /// Whether statements may access the server's files. Valid only on a master.
-    package var files = false
+    package var allowsFileAccess = false
 }
 
 /// Settings for replication from the master to slaves.
@@ -247,8 +247,8 @@ package struct ReplicationSettings: Sendable, Equatable {
     package var sendBufferBytes = 4 << 20
     /// The size limit of a private database's binlog.
     package var binlogBytesMax = 8 << 30
-    package var binlogKeepMs = 3_600_000
-    package var compression = false
+    package var binlogRetentionMs = 3_600_000
+    package var compressesEvents = false
     /// An empty slave replays at most this many transactions. If there are more, it loads a snapshot.
     package var snapshotAfterTransactions = 10_000
 }
@@ -265,7 +265,7 @@ package enum CommitAcks: Sendable, Equatable {
     package static let slavesMax = 16
 
     /// Returns the number of nodes, including the master, that must store a commit in a cluster of `voters` nodes.
-    package func copies(voters: Int) -> Int {
+    package func requiredCopies(voters: Int) -> Int {
         switch self {
         case .automatic: voters >= 3 ? voters / 2 + 1 : 1
         case .slaves(let count): count + 1
@@ -279,13 +279,13 @@ package struct FailoverSettings: Sendable, Equatable {
     package var mode = FailoverMode.automatic
     /// Slaves start an election after this long without contact from the master. A master steps down after this long without a majority.
     package var electionTimeoutMs = 1000
-    package var clientWaitMs = 5000
+    package var clientWaitForMasterMs = 5000
     package var mayLoseWrites = false
     /// The time that a master's database may be unresponsive. 0 disables the timeout.
     package var databaseTimeoutMs = 5000
 
     /// `databaseTimeoutMs`, or nil if the timeout is disabled.
-    package var silentDatabaseMs: Int? { databaseTimeoutMs > 0 ? databaseTimeoutMs : nil }
+    package var activeDatabaseTimeoutMs: Int? { databaseTimeoutMs > 0 ? databaseTimeoutMs : nil }
 }
 
 /// The method of choosing a new master.
@@ -298,18 +298,18 @@ package enum FailoverMode: String, Sendable, CaseIterable {
 
 /// Retention settings for the outcomes of transactions that have client-chosen IDs.
 package struct OutcomeSettings: Sendable, Equatable {
-    package var keepMs = 86_400_000
+    package var retentionMs = 86_400_000
 }
 
 /// Settings for the consistency check (`.verify`).
 package struct VerifySettings: Sendable, Equatable {
     /// The maximum lifetime of a read view. While one is open, the database retains all row versions changed since it began.
-    package var snapshotMs = 600_000
+    package var readViewLifetimeMs = 600_000
 }
 
 /// Settings for graceful shutdown.
 package struct ShutdownSettings: Sendable, Equatable {
-    package var drainMs = 10_000
+    package var drainTimeoutMs = 10_000
 }
 
 /// Settings for the node's logs.
@@ -318,7 +318,7 @@ package struct LogSettings: Sendable, Equatable {
     package var format = LogFormat.text
     package var auditBytesMax = 64 << 20
     /// The duration from which a statement is written to the slow log. 0 disables the slow log.
-    package var slowMs = 1000
+    package var slowQueryThresholdMs = 1000
 }
 
 /// Log levels, from most to least verbose.
@@ -332,5 +332,5 @@ package enum LogFormat: String, Sendable, CaseIterable {
 
 extension NodeSettings {
     /// Returns the number of event loops that serve clients. The default is one less than the number of cores, but at least one.
-    package func clientLoops(cores: Int) -> Int { loops ?? max(1, cores - 1) }
+    package func clientLoopCount(cores: Int) -> Int { configuredLoopCount ?? max(1, cores - 1) }
 }

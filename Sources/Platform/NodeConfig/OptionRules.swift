@@ -2,18 +2,18 @@
 package enum OptionRules {
     private struct Rule: Sendable {
         /// Option names. A name that ends in `*` stands for all options that begin with it.
-        let names: [Substring]
+        let optionPatterns: [Substring]
         /// Whether the option may have the given value. The value is passed in upper case.
-        let allows: @Sendable (String) -> Bool
+        let allowsValue: @Sendable (String) -> Bool
         let advice: String
 
         init(_ names: String, allows: @escaping @Sendable (String) -> Bool = { _ in false }, _ advice: String) {
-            (self.names, self.allows, self.advice) = (names.split(whereSeparator: \.isWhitespace), allows, advice)
+            (self.optionPatterns, self.allowsValue, self.advice) = (names.split(whereSeparator: \.isWhitespace), allows, advice)
         }
 
         /// mariadbd accepts any unambiguous prefix of an option's name, so a prefix matches too.
         func matches(_ name: String) -> Bool {
-            names.contains { $0.hasPrefix(name) || $0.last == "*" && name.hasPrefix($0.dropLast()) }
+            optionPatterns.contains { $0.hasPrefix(name) || $0.last == "*" && name.hasPrefix($0.dropLast()) }
         }
     }
 
@@ -32,12 +32,12 @@ package enum OptionRules {
             let meant = isNegation ? (isOff(value) ? "ON" : "OFF") : value
             return refusal(of: DatabaseOption(name: String(name.dropFirst(prefix.count)), value: meant))
         }
-        guard !tuning.contains(name), let rule = rules.first(where: { $0.matches(name) }), !rule.allows(value) else { return nil }
-        return Refusal(advice: rule.advice, preventsStart: !formerlyAccepted.contains(name))
+        guard !allowedTuningOptions.contains(name), let rule = rules.first(where: { $0.matches(name) }), !rule.allowsValue(value) else { return nil }
+        return Refusal(advice: rule.advice, preventsStart: !warningOnlyOptions.contains(name))
     }
 
     /// Version 0.1.0 accepts these options, so for compatibility they cause a warning at startup instead of an error.
-    private static let formerlyAccepted: Set<String> = [
+    private static let warningOnlyOptions: Set<String> = [
         "extra_max_connections", "innodb_data_home_dir", "innodb_log_group_home_dir", "innodb_undo_directory", "aria_log_dir_path",
         "log_ddl_recovery", "log_tc", "innodb_data_file_path", "aria_block_size", "init_slave", "secure_timestamp", "completion_type",
         "init_connect", "character_set_client_handshake", "encrypt_tmp_disk_tables", "encrypt_tmp_files", "aria_encrypt_tables",
@@ -46,7 +46,7 @@ package enum OptionRules {
     private static func isOff(_ value: String) -> Bool { ["OFF", "FALSE", "0"].contains(value) }
 
     /// These options are allowed although a rule matches their names.
-    private static let tuning: Set<String> = [
+    private static let allowedTuningOptions: Set<String> = [
         "binlog_annotate_row_events", "binlog_cache_size", "binlog_commit_wait_count", "binlog_commit_wait_usec", "binlog_file_cache_size",
         "binlog_row_metadata", "binlog_stmt_cache_size", "slave_parallel_max_queued", "slave_parallel_threads", "slave_parallel_workers",
         "slave_transaction_retries", "slave_transaction_retry_interval", "innodb_encryption_threads", "innodb_encryption_rotate_key_age",
@@ -137,16 +137,16 @@ package enum OptionRules {
 
 extension DatabaseSettings {
     /// One message for each option that `check-config` refuses although a node starts with it.
-    package var unsupportedOptions: [String] {
+    package var unsupportedOptionWarnings: [String] {
         options.compactMap { option in OptionRules.refusal(of: option).map { "database.options.\(option.name): \($0.advice)" } }
     }
 
     /// The value of an option, with or without the `loose` prefix.
-    func option(_ name: String) -> String? { options.last { $0.name == name || $0.name == "loose_" + name }?.value }
+    func optionValue(_ name: String) -> String? { options.last { $0.name == name || $0.name == "loose_" + name }?.value }
 
     /// `max_allowed_packet` in bytes, if it is given.
-    var packetBytes: Int? {
-        guard let text = option("max_allowed_packet")?.uppercased() else { return nil }
+    var maxAllowedPacketBytes: Int? {
+        guard let text = optionValue("max_allowed_packet")?.uppercased() else { return nil }
         let shift = text.last.flatMap { ["K": 10, "M": 20, "G": 30][$0] }
         return Int(shift == nil ? text : String(text.dropLast())).map { min(min(max($0, 0), 1 << 30) << (shift ?? 0), 1 << 30) }
     }

@@ -33,11 +33,11 @@ package enum SecretFile {
         } catch {
             throw Refusal(description: "\(quoted(path)) \(error.explanation)")
         }
-        guard !content.isOpenToOthers else {
+        guard !content.isAccessibleToOthers else {
             throw Refusal(description: "\(quoted(path)) may be opened by others than its owner: chmod 600 it")
         }
         // Root is exempt, so that it can check files intended for another user's node.
-        guard !content.isOthers || geteuid() == 0 else {
+        guard !content.isOwnedByAnotherUser || geteuid() == 0 else {
             throw Refusal(description: "\(quoted(path)) belongs to another user: chown it to the one that the node runs as")
         }
         var bytes = content.bytes

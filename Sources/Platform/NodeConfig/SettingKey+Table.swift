@@ -2,257 +2,257 @@ import ClusterModel
 
 extension SettingKey {
     /// All configuration keys, in the order of `Docs/Configuration.md`.
-    package static let all = node + database + clients + nodes + failover + operation
+    package static let all = nodeKeys + databaseKeys + clientKeys + replicationKeys + failoverKeys + operationsKeys
 
     private static let dayMs = 86_400_000
-    private static let anyAddress = ValueFormat.address(explanation: "host:port (port 0: any free one)", port: 0...)
-    private static let address = ValueFormat.address(explanation: "host:port", port: 1...)
+    private static let listenAddressFormat = ValueFormat.address(explanation: "host:port (port 0: any free one)", port: 0...)
+    private static let connectAddressFormat = ValueFormat.address(explanation: "host:port", port: 1...)
 
-    private static let node = [
+    private static let nodeKeys = [
         SettingKey(
-            "role", \.role, .choice, flag: FlagName("--role", \.role), fallback: "none: required",
+            "role", \.role, .enumCase, flag: FlagBinding("--role", \.role), fallback: "none: required",
             "The role at the first start: a master accepts writes, a slave follows it, and a witness only votes."),
         SettingKey(
-            "id", \.id, ValueFormat.nodeID.orNone(), flag: FlagName("--id", \.id), fallback: "1 for a master; the master assigns the others",
+            "id", \.id, ValueFormat.nodeID.optional(), flag: FlagBinding("--id", \.nodeID), fallback: "1 for a master; the master assigns the others",
             "The node's permanent ID in the cluster."),
         SettingKey(
-            "listen", \.listen, anyAddress.orNone(), flag: FlagName("--listen", \.listen),
+            "listen", \.listenAddress, listenAddressFormat.optional(), flag: FlagBinding("--listen", \.listenAddress),
             fallback: "127.0.0.1:7001; for a slave or witness the first free port after 7001",
             "The address of the node port, for other nodes and text clients."),
         SettingKey(
-            "advertise", \.advertise, address.orNone(), fallback: "the value of `listen`",
+            "advertise", \.advertisedAddress, connectAddressFormat.optional(), fallback: "the value of `listen`",
             "The address that other nodes connect to. It is required if `listen` is 0.0.0.0 or [::]."),
         SettingKey(
-            "mysql.listen", \.mysql.listen, .listening, flag: FlagName("--mysql-listen", \.mysqlListen),
+            "mysql.listen", \.mysql.listenMode, .listenMode, flag: FlagBinding("--mysql-listen", \.mysqlListenAddress),
             fallback: "127.0.0.1, at the node's port + 100",
             "The addresses of the MySQL port, for drivers. An address beyond loopback requires `authentication` `accounts`."),
         SettingKey(
-            "mysql.socket", \.mysql.socket, ValueFormat.text("a path of 1 to 107 bytes", where: isSocketPath).orNone(),
+            "mysql.socket", \.mysql.socketPath, ValueFormat.text("a path of 1 to 107 bytes", where: isSocketPath).optional(),
             "A Unix socket for drivers, which any local user may open."),
         SettingKey(
-            "mysql.advertise", \.mysql.advertise, address.orNone(), fallback: "the first of `mysql.listen`",
+            "mysql.advertise", \.mysql.advertisedAddress, connectAddressFormat.optional(), fallback: "the first of `mysql.listen`",
             "The address that is advertised to drivers."),
         SettingKey(
-            "mysql.multiStatements", \.mysql.multiStatements, .flag, reloadable: true,
+            "mysql.multiStatements", \.mysql.allowsMultiStatements, .boolean, reloadable: true,
             "Whether a driver may enable multi-statement requests."),
         SettingKey(
-            "http.listen", \.http.listen, .listening, flag: FlagName("--http-listen", \.httpListen), fallback: "127.0.0.1, at the node's port + 200",
+            "http.listen", \.http.listenMode, .listenMode, flag: FlagBinding("--http-listen", \.httpListenAddress), fallback: "127.0.0.1, at the node's port + 200",
             "The addresses of the HTTP port, for probes, metrics and the dashboard."),
         SettingKey(
             "http.tags", \.http.tags, .tags, reloadable: true,
             "Labels of this node, such as `{\"dc\": \"east\"}`. The probe `/replica?tag_dc=east` passes only on nodes with that label."),
         SettingKey(
-            "master", \.master, address.orNone(), flag: FlagName("--master", \.master),
+            "master", \.masterAddress, connectAddressFormat.optional(), flag: FlagBinding("--master", \.masterAddress),
             "The address at which a slave or witness joins the cluster. It is not allowed for a master."),
         SettingKey(
-            "data", \.data, ValueFormat.path.orNone(), flag: FlagName("--data", \.data), fallback: "./ddbnode-data/node-<port>",
+            "data", \.dataDirectory, ValueFormat.path.optional(), flag: FlagBinding("--data", \.dataDirectory), fallback: "./ddbnode-data/node-<port>",
             "The data directory, which holds the private database, the journal and the node's state."),
         SettingKey(
             "cluster.name", \.cluster.name, .text("1 to 64 letters, digits, _, . or -", where: isClusterName),
             "The cluster's name. Nodes with another name are refused."),
         SettingKey(
-            "cluster.secret", \.cluster.secret, ValueFormat.secret(16...Secret.bytesMax).orNone(), reloadable: true,
+            "cluster.secret", \.cluster.secret, ValueFormat.secret(16...Secret.bytesMax).optional(), reloadable: true,
             "The shared secret that authenticates nodes. This key or `cluster.secretFile` is required to listen beyond loopback."),
         SettingKey(
-            "cluster.secretFile", \.cluster.secretFile, ValueFormat.path.orNone(), reloadable: true,
+            "cluster.secretFile", \.cluster.secretFile, ValueFormat.path.optional(), reloadable: true,
             fallback: "none; with `authentication` `accounts`, `~/.ddbnode/secret`, created at the first start",
             "A file with the secret, accessible only to its owner. It replaces `cluster.secret`."),
         SettingKey(
-            "cluster.formerSecretFile", \.cluster.formerSecretFile, ValueFormat.secretInFile.orNone(), reloadable: true,
+            "cluster.formerSecretFile", \.cluster.formerSecretFile, ValueFormat.secretInFile.optional(), reloadable: true,
             "A file with the previous secret, which is still accepted during a rotation."),
         SettingKey(
-            "tls.nodes", \.tls.nodes, .choice,
+            "tls.nodes", \.tls.nodeEncryption, .enumCase,
             "Nodes with a secret encrypt their traffic. `require` refuses nodes that connect without TLS, and `prefer` accepts them."),
         SettingKey(
-            "tls.clients", \.tls.clients, .choice, reloadable: true,
+            "tls.clients", \.tls.clientEncryption, .enumCase, reloadable: true,
             "`prefer` offers TLS on every port. `require` refuses clients without TLS, except on Unix sockets. `off` disables it."),
         SettingKey(
-            "tls.certificate", \.tls.certificate, ValueFormat.path.orNone(), reloadable: true,
+            "tls.certificate", \.tls.certificatePath, ValueFormat.path.optional(), reloadable: true,
             fallback: "`certificate.pem` in `data`, created at the first start",
             "A PEM file with the certificate that the node presents to clients, followed by its chain."),
         SettingKey(
-            "tls.key", \.tls.key, ValueFormat.path.orNone(), reloadable: true, fallback: "the key of the self-signed certificate",
+            "tls.key", \.tls.keyPath, ValueFormat.path.optional(), reloadable: true, fallback: "the key of the self-signed certificate",
             "A PEM file with the private key of `tls.certificate`. It must not be world-readable."),
         SettingKey(
-            "tls.authorities", \.tls.authorities, ValueFormat.path.orNone(), reloadable: true,
+            "tls.authorities", \.tls.caCertificatesPath, ValueFormat.path.optional(), reloadable: true,
             "A PEM file with the CAs of client certificates, for accounts with `REQUIRE X509`, `ISSUER` or `SUBJECT`."),
         SettingKey(
-            "tls.revocations", \.tls.revocations, ValueFormat.path.orNone(), reloadable: true,
+            "tls.revocations", \.tls.revocationListsPath, ValueFormat.path.optional(), reloadable: true,
             "A PEM file with certificate revocation lists, one for each CA up to the root."),
         SettingKey(
-            "tls.operators", \.tls.operators, .names, reloadable: true,
+            "tls.operators", \.tls.operatorCommonNames, .nameList, reloadable: true,
             "Common names (CN) of client certificates that grant operator access on the node and HTTP ports, without an account."),
-        SettingKey("tls.version", \.tls.version, .choice, reloadable: true, "The oldest TLS version that clients may use."),
+        SettingKey("tls.version", \.tls.minimumVersion, .enumCase, reloadable: true, "The oldest TLS version that clients may use."),
         SettingKey(
-            "tls.ciphers", \.tls.ciphers, ValueFormat.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).orNone(),
+            "tls.ciphers", \.tls.ciphers, ValueFormat.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).optional(),
             reloadable: true, fallback: "all but weak ciphers",
             "The ciphers for clients, as OpenSSL names separated by `:`. TLS 1.2 or 1.3 keeps its defaults if none of its ciphers is named. "
                 + "`TLS_AES_128_GCM_SHA256`, which the nodes use, is always enabled."),
         SettingKey(
-            "tls.groups", \.tls.groups, ValueFormat.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).orNone(),
+            "tls.groups", \.tls.keyExchangeGroups, ValueFormat.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).optional(),
             reloadable: true, fallback: "the system's",
             "The key exchange groups, as OpenSSL names such as `X25519:P-256`. The other nodes' systems must allow one of them."),
         SettingKey(
-            "authentication", \.authentication, .choice,
+            "authentication", \.authentication, .enumCase,
             "With `none`, every client runs SQL as one shared account. With `accounts`, clients log in to MariaDB accounts."),
     ]
 
-    private static let database = [
+    private static let databaseKeys = [
         SettingKey(
-            "database.mode", \.database.mode, .choice,
+            "database.mode", \.database.mode, .enumCase,
             "With `private`, the node creates and supervises its own MariaDB in `data`. With `external`, it uses an existing server."),
         SettingKey(
-            "database.program", \.database.program, ValueFormat.path.orNone(), fallback: "searched in the standard locations",
+            "database.program", \.database.serverProgramPath, ValueFormat.path.optional(), fallback: "searched in the standard locations",
             "The path of mariadbd, for a private database."),
         SettingKey(
-            "database.installProgram", \.database.installProgram, ValueFormat.path.orNone(), fallback: "searched in the standard locations",
+            "database.installProgram", \.database.installProgramPath, ValueFormat.path.optional(), fallback: "searched in the standard locations",
             "The path of mariadb-install-db, for a private database."),
         SettingKey(
             "database.options", \.database.options, .databaseOptions,
             "Additional [server options](#server-options) for a private database, such as `{\"innodb_buffer_pool_size\": \"1G\"}`."),
         SettingKey(
-            "database.socket", \.database.socket, ValueFormat.text("a path of 1 to 107 bytes", where: isSocketPath).orNone(),
+            "database.socket", \.database.socketPath, ValueFormat.text("a path of 1 to 107 bytes", where: isSocketPath).optional(),
             "The Unix socket of an external database."),
         SettingKey(
-            "database.host", \.database.host, ValueFormat.text("a host name or address", where: isHost).orNone(),
+            "database.host", \.database.host, ValueFormat.text("a host name or address", where: isHost).optional(),
             "The host of an external database, as an alternative to its socket."),
-        SettingKey("database.port", \.database.port, .whole(1...65535), "The port of an external database."),
+        SettingKey("database.port", \.database.port, .integer(1...65535), "The port of an external database."),
         SettingKey(
-            "database.user", \.database.user, ValueFormat.text("a text of 1 to 128 bytes", where: { (1...128).contains($0.utf8.count) }).orNone(),
+            "database.user", \.database.user, ValueFormat.text("a text of 1 to 128 bytes", where: { (1...128).contains($0.utf8.count) }).optional(),
             "The node's account in an external database. It is required in that mode."),
         SettingKey(
-            "database.password", \.database.password, ValueFormat.secret(1...Secret.bytesMax).orNone(), "The password of `database.user`."),
+            "database.password", \.database.password, ValueFormat.secret(1...Secret.bytesMax).optional(), "The password of `database.user`."),
         SettingKey(
-            "database.passwordFile", \.database.passwordFile, ValueFormat.path.orNone(),
+            "database.passwordFile", \.database.passwordFile, ValueFormat.path.optional(),
             "A file with the password, accessible only to its owner. It replaces `database.password`."),
     ]
 
-    private static let clients = [
+    private static let clientKeys = [
         SettingKey(
-            "loops", \.loops, ValueFormat.whole(1...256).orNone(), fallback: "the number of cores minus one, at least 1",
+            "loops", \.configuredLoopCount, ValueFormat.integer(1...256).optional(), fallback: "the number of cores minus one, at least 1",
             "The number of threads that serve clients. Replication, elections and operators use one more."),
         SettingKey(
-            "pool.connectionsMax", \.pool.connectionsMax, .whole(1...10_000), reloadable: true,
+            "pool.connectionsMax", \.pool.connectionsMax, .integer(1...10_000), reloadable: true,
             "The maximum number of database connections for clients' statements."),
         SettingKey(
-            "pool.idleMs", \.pool.idleMs, .whole(1000...dayMs), reloadable: true, "The time after which an unused database connection is closed."),
+            "pool.idleMs", \.pool.idleTimeoutMs, .integer(1000...dayMs), reloadable: true, "The time after which an unused database connection is closed."),
         SettingKey(
-            "limits.connectionsMax", \.limits.connectionsMax, .whole(1...1_000_000), reloadable: true, "The maximum number of connected clients."),
+            "limits.connectionsMax", \.limits.connectionsMax, .integer(1...1_000_000), reloadable: true, "The maximum number of connected clients."),
         SettingKey(
-            "limits.lineBytes", \.limits.lineBytes, .whole(1024...1 << 30), reloadable: true,
+            "limits.lineBytes", \.limits.requestBytesMax, .integer(1024...1 << 30), reloadable: true,
             fallback: "16777216, or `max_allowed_packet` in `database.options` if that is larger", "The maximum size of a request."),
         SettingKey(
-            "limits.pipelinedRequests", \.limits.pipelinedRequests, .whole(1...65_536), reloadable: true,
+            "limits.pipelinedRequests", \.limits.pipelinedRequestsMax, .integer(1...65_536), reloadable: true,
             "The maximum number of unanswered requests of one client. At the limit, the node stops reading from that client."),
         SettingKey(
-            "limits.idleMs", \.limits.idleMs, .whole(0...dayMs), reloadable: true,
+            "limits.idleMs", \.limits.idleTimeoutMs, .integer(0...dayMs), reloadable: true,
             "The time after which an idle client is disconnected; 0 disables the timeout."),
         SettingKey(
-            "limits.statementMs", \.limits.statementMs, .whole(0...dayMs), reloadable: true,
+            "limits.statementMs", \.limits.statementTimeoutMs, .integer(0...dayMs), reloadable: true,
             "The statement timeout, unless the session sets `max_statement_time`; 0 disables it."),
         SettingKey(
-            "limits.outputBufferBytes", \.limits.outputBufferBytes, .whole(64 << 10...1 << 30), reloadable: true,
+            "limits.outputBufferBytes", \.limits.outputBufferBytes, .integer(64 << 10...1 << 30), reloadable: true,
             "The maximum unread reply data of one client. At the limit, the node stops reading from the database."),
         SettingKey(
-            "limits.allRequestBytes", \.limits.allRequestBytes, .whole(1 << 20...1 << 40), reloadable: true,
+            "limits.allRequestBytes", \.limits.totalRequestBytesMax, .integer(1 << 20...1 << 40), reloadable: true,
             "The memory for the unanswered requests of all clients. A request that exceeds it is refused."),
         SettingKey(
-            "limits.allOutputBytes", \.limits.allOutputBytes, .whole(1 << 20...1 << 40), reloadable: true,
+            "limits.allOutputBytes", \.limits.totalOutputBytesMax, .integer(1 << 20...1 << 40), reloadable: true,
             "The memory for the unread replies of all clients. Beyond it, each client gets only a small buffer."),
         SettingKey(
-            "limits.diskFreeBytesMin", \.limits.diskFreeBytesMin, ValueFormat.whole(0...1 << 50).orNone(), reloadable: true,
+            "limits.diskFreeBytesMin", \.limits.diskFreeBytesMin, ValueFormat.integer(0...1 << 50).optional(), reloadable: true,
             fallback: "a tenth of the disk, at most 10 GiB",
             "`health` warns when the disk of `data` has less free space than this; 0 disables the warning."),
         SettingKey(
-            "session.readYourWritesMs", \.session.readYourWritesMs, .whole(0...600_000), reloadable: true,
+            "session.readYourWritesMs", \.session.readYourWritesTimeoutMs, .integer(0...600_000), reloadable: true,
             "How long a read on a slave waits for the session's own forwarded writes."),
         SettingKey(
-            "session.multiStatements", \.session.multiStatements, .flag, reloadable: true,
+            "session.multiStatements", \.session.allowsMultiStatements, .boolean, reloadable: true,
             "Whether a request of the text protocol may contain several statements."),
         SettingKey(
-            "session.files", \.session.files, .flag, reloadable: true,
+            "session.files", \.session.allowsFileAccess, .boolean, reloadable: true,
             "Whether statements may read and write server files (`LOAD DATA INFILE`, `INTO OUTFILE`). It is allowed on a master only."),
     ]
 
-    private static let nodes = [
+    private static let replicationKeys = [
         SettingKey(
             "replication.acks", \.replication.acks, .acks, fallback: "\"majority\" with three or more nodes, otherwise 0",
             "The number of slaves that must store a commit on disk before it is visible and acknowledged. `\"majority\"` counts the master too."),
         SettingKey(
-            "replication.ackTimeoutMs", \.replication.ackTimeoutMs, .whole(100...600_000), reloadable: true,
+            "replication.ackTimeoutMs", \.replication.ackTimeoutMs, .integer(100...600_000), reloadable: true,
             "How long a client waits for the quorum before it receives `NO-QUORUM`. The commit itself keeps waiting."),
         SettingKey(
-            "replication.heartbeatMs", \.replication.heartbeatMs, .whole(100...60_000), reloadable: true,
+            "replication.heartbeatMs", \.replication.heartbeatMs, .integer(100...60_000), reloadable: true,
             "The longest interval between heartbeats."),
         SettingKey(
-            "replication.peerTimeoutMs", \.replication.peerTimeoutMs, .whole(500...600_000), reloadable: true,
+            "replication.peerTimeoutMs", \.replication.peerTimeoutMs, .integer(500...600_000), reloadable: true,
             "The time after which a silent node is disconnected. It must exceed twice `replication.heartbeatMs`."),
         SettingKey(
-            "replication.journalSegmentBytes", \.replication.journalSegmentBytes, .whole(1 << 20...1 << 30),
+            "replication.journalSegmentBytes", \.replication.journalSegmentBytes, .integer(1 << 20...1 << 30),
             "The size at which a slave starts a new journal file."),
         SettingKey(
-            "replication.journalBytesMax", \.replication.journalBytesMax, .whole(16 << 20...1 << 50), reloadable: true,
+            "replication.journalBytesMax", \.replication.journalBytesMax, .integer(16 << 20...1 << 50), reloadable: true,
             "The journal size at which a slave stops receiving until its database catches up. It must be at least twice "
                 + "`replication.journalSegmentBytes`."),
         SettingKey(
-            "replication.sendBufferBytes", \.replication.sendBufferBytes, .whole(64 << 10...1 << 30), reloadable: true,
+            "replication.sendBufferBytes", \.replication.sendBufferBytes, .integer(64 << 10...1 << 30), reloadable: true,
             "The maximum data in flight from the master to one slave. The rest is read from the binlog later."),
         SettingKey(
-            "replication.binlogBytesMax", \.replication.binlogBytesMax, .whole(1 << 20...1 << 50), reloadable: true,
+            "replication.binlogBytesMax", \.replication.binlogBytesMax, .integer(1 << 20...1 << 50), reloadable: true,
             "The maximum binlog size that a private database retains for unreachable nodes. A node that needs more takes a snapshot."),
         SettingKey(
-            "replication.binlogKeepMs", \.replication.binlogKeepMs, .whole(0...365 * dayMs), reloadable: true,
+            "replication.binlogKeepMs", \.replication.binlogRetentionMs, .integer(0...365 * dayMs), reloadable: true,
             "How long a binlog file is retained even though every node has received it."),
         SettingKey(
-            "replication.compression", \.replication.compression, .flag, reloadable: true,
+            "replication.compression", \.replication.compressesEvents, .boolean, reloadable: true,
             "Whether the master compresses events of up to 256 KiB for its slaves (zlib, fastest level). It helps on slow links and costs CPU."),
         SettingKey(
-            "replication.snapshotAfterTransactions", \.replication.snapshotAfterTransactions, .whole(0...1 << 53), reloadable: true,
+            "replication.snapshotAfterTransactions", \.replication.snapshotAfterTransactions, .integer(0...1 << 53), reloadable: true,
             "An empty slave replays at most this many transactions of the master's binlog. Beyond that, it takes a snapshot."),
     ]
 
-    private static let failover = [
+    private static let failoverKeys = [
         SettingKey(
-            "failover.mode", \.failover.mode, .choice, reloadable: true,
+            "failover.mode", \.failover.mode, .enumCase, reloadable: true,
             "Whether this node may campaign when the master fails. With `manual`, an operator runs `.promote`."),
         SettingKey(
-            "failover.electionTimeoutMs", \.failover.electionTimeoutMs, .whole(200...600_000),
+            "failover.electionTimeoutMs", \.failover.electionTimeoutMs, .integer(200...600_000),
             "The silence after which slaves start an election and a master without a majority steps down. It must be equal on all nodes."),
         SettingKey(
-            "failover.clientWaitMs", \.failover.clientWaitMs, .whole(0...600_000), reloadable: true,
+            "failover.clientWaitMs", \.failover.clientWaitForMasterMs, .integer(0...600_000), reloadable: true,
             "How long a statement that needs a master waits for one before it is refused."),
         SettingKey(
-            "failover.mayLoseWrites", \.failover.mayLoseWrites, .flag, reloadable: true,
+            "failover.mayLoseWrites", \.failover.mayLoseWrites, .boolean, reloadable: true,
             "Whether failover is automatic even if `replication.acks` is too low to protect acknowledged writes."),
         SettingKey(
-            "failover.databaseTimeoutMs", \.failover.databaseTimeoutMs, .whole(0...600_000), reloadable: true,
+            "failover.databaseTimeoutMs", \.failover.databaseTimeoutMs, .integer(0...600_000), reloadable: true,
             "A master hands over to a slave when its database does not answer a trivial query for this long; 0 disables the check."),
     ]
 
-    private static let operation = [
+    private static let operationsKeys = [
         SettingKey(
-            "outcomes.keepMs", \.outcomes.keepMs, .whole(1000...365 * dayMs), reloadable: true,
+            "outcomes.keepMs", \.outcomes.retentionMs, .integer(1000...365 * dayMs), reloadable: true,
             "How long the IDs of committed transactions are retained. An ID that is reused later counts as new."),
         SettingKey(
-            "verify.snapshotMs", \.verify.snapshotMs, .whole(100...3_600_000), reloadable: true,
+            "verify.snapshotMs", \.verify.readViewLifetimeMs, .integer(100...3_600_000), reloadable: true,
             "How long a verification uses one read view before it opens a new one. An open read view delays InnoDB's purge."),
         SettingKey(
-            "shutdown.drainMs", \.shutdown.drainMs, .whole(0...600_000), reloadable: true, "How long a shutdown waits for running statements."),
+            "shutdown.drainMs", \.shutdown.drainTimeoutMs, .integer(0...600_000), reloadable: true, "How long a shutdown waits for running statements."),
         SettingKey(
-            "log.level", \.log.level, .choice, reloadable: true, flag: FlagName("--log-level", \.logLevel),
+            "log.level", \.log.level, .enumCase, reloadable: true, flag: FlagBinding("--log-level", \.logLevel),
             "The lowest level that is logged."),
-        SettingKey("log.format", \.log.format, .choice, flag: FlagName("--log-format", \.logFormat), "The format of log lines."),
+        SettingKey("log.format", \.log.format, .enumCase, flag: FlagBinding("--log-format", \.logFormat), "The format of log lines."),
         SettingKey(
-            "log.auditBytesMax", \.log.auditBytesMax, .whole(65_536...1 << 40), reloadable: true,
+            "log.auditBytesMax", \.log.auditBytesMax, .integer(65_536...1 << 40), reloadable: true,
             "The maximum size of the audit log. At the limit, its older half is deleted."),
         SettingKey(
-            "log.slowMs", \.log.slowMs, .whole(0...dayMs), reloadable: true,
+            "log.slowMs", \.log.slowQueryThresholdMs, .integer(0...dayMs), reloadable: true,
             "The duration from which a statement is written to `slow.log` in `data`, without its values; 0 disables the log."),
         SettingKey(
-            "events.command", \.events.command, .command, reloadable: true,
+            "events.command", \.events.hookCommand, .command, reloadable: true,
             "A hook that runs for each event of this node, one at a time, with the event as JSON on standard input."),
         SettingKey(
-            "events.timeoutMs", \.events.timeoutMs, .whole(100...600_000), reloadable: true, "The time after which `events.command` is killed."),
+            "events.timeoutMs", \.events.hookTimeoutMs, .integer(100...600_000), reloadable: true, "The time after which `events.command` is killed."),
     ]
 
     private static func isClusterName(_ text: String) -> Bool {

@@ -1,6 +1,6 @@
 /// Returns the candidate that the unknown key `path` most likely means: a similar name in the same section, or the same name in another
 /// section. Returns nil if there is none.
-func suggestion(for path: String, among candidates: [String]) -> String? {
+func suggestedKey(for path: String, among candidates: [String]) -> String? {
     guard path.utf8.count <= 80 else { return nil }
     let wanted = KeyParts(path)
     let rated = candidates.compactMap { candidate -> (String, distance: Int)? in

@@ -2,28 +2,28 @@ extension ValueFormat<[DatabaseOption]> {
     /// An object of mariadbd options that the node does not manage itself, such as `{"innodb_buffer_pool_size": "1G"}`.
     static var databaseOptions: Self {
         Self(
-            explanation: "an object of mariadbd options, up to \(optionsMax)",
-            read: { json in
-                guard case .object(let members) = json.content, members.count <= optionsMax else { return .mismatch }
+            validValuesDescription: "an object of mariadbd options, up to \(optionsMax)",
+            parse: { json in
+                guard case .object(let members) = json.content, members.count <= optionsMax else { return .wrongFormat }
                 var options: [DatabaseOption] = []
-                var faults: [Fault] = []
+                var faults: [MemberError] = []
                 for member in members where !member.value.content.isNull {
                     let name = String(member.name.map { $0 == "-" ? "_" : $0 })
                     let value = optionValue(member.value.content)
                     let rule = OptionRules.refusal(of: DatabaseOption(name: name, value: value ?? ""))
                     let refused = refusal(ofName: name) ?? (rule?.preventsStart == true ? rule?.advice : nil)
                     if let message = refused ?? refusal(ofRepeated: name, in: options) {
-                        faults.append(Fault(name: member.name, place: member.place, message: message))
+                        faults.append(MemberError(name: member.name, location: member.location, message: message))
                     } else if let value {
                         options.append(DatabaseOption(name: name, value: value))
                     } else {
-                        let message = "must be a text on one line, a number, true or false, is \(member.value.content.shown)"
-                        faults.append(Fault(name: member.name, place: member.value.place, message: message))
+                        let message = "must be a text on one line, a number, true or false, is \(member.value.content.displayText)"
+                        faults.append(MemberError(name: member.name, location: member.value.location, message: message))
                     }
                 }
-                return faults.isEmpty ? .value(options) : .faults(faults)
+                return faults.isEmpty ? .value(options) : .invalidMembers(faults)
             },
-            write: { $0.isEmpty ? nil : $0.map { "\($0.name)=\($0.value)" }.joined(separator: " ") })
+            format: { $0.isEmpty ? nil : $0.map { "\($0.name)=\($0.value)" }.joined(separator: " ") })
     }
 
     private static var optionsMax: Int { 200 }

@@ -2,26 +2,26 @@ import ClusterModel
 
 /// The format of a setting's value: its JSON parser, its formatter and its description.
 struct ValueFormat<Value: Equatable & Sendable>: Sendable {
-    enum Reading: Sendable {
+    enum ParseResult: Sendable {
         case value(Value)
-        case mismatch
+        case wrongFormat
         /// Some members are invalid. Each is reported separately.
-        case faults([Fault])
+        case invalidMembers([MemberError])
     }
 
     /// An error in one member of a value.
-    struct Fault: Sendable {
+    struct MemberError: Sendable {
         let name: String
-        let place: Place
+        let location: TextLocation
         let message: String
     }
 
     /// A description of the valid values, used after "must be" in errors and in the documentation.
-    let explanation: String
-    var readsNumbers = false
-    let read: @Sendable (JSONValue) -> Reading
+    let validValuesDescription: String
+    var parsesFlagAsNumber = false
+    let parse: @Sendable (JSONValue) -> ParseResult
     /// Formats a value. Returns nil if the value is unset.
-    let write: @Sendable (Value) -> String?
+    let format: @Sendable (Value) -> String?
 }
 
 extension ValueFormat {
@@ -30,26 +30,26 @@ extension ValueFormat {
         _ explanation: String, readsNumbers: Bool = false, read: @escaping @Sendable (JSONValue.Content) -> Value?,
         write: @escaping @Sendable (Value) -> String?
     ) {
-        self.init(explanation: explanation, readsNumbers: readsNumbers, read: { read($0.content).map(Reading.value) ?? .mismatch }, write: write)
+        self.init(explanation: explanation, readsNumbers: readsNumbers, read: { read($0.content).map(ParseResult.value) ?? .wrongFormat }, write: write)
     }
 
     /// Returns the same format for an optional setting.
-    func orNone() -> ValueFormat<Value?> {
+    func optional() -> ValueFormat<Value?> {
         ValueFormat<Value?>(
-            explanation: explanation, readsNumbers: readsNumbers,
-            read: { json in
-                switch read(json) {
+            validValuesDescription: validValuesDescription, parsesFlagAsNumber: parsesFlagAsNumber,
+            parse: { json in
+                switch parse(json) {
                 case .value(let value): .value(value)
-                case .mismatch: .mismatch
-                case .faults(let faults): .faults(faults.map { .init(name: $0.name, place: $0.place, message: $0.message) })
+                case .wrongFormat: .wrongFormat
+                case .invalidMembers(let faults): .invalidMembers(faults.map { .init(name: $0.name, location: $0.location, message: $0.message) })
                 }
             },
-            write: { $0.flatMap(write) })
+            format: { $0.flatMap(format) })
     }
 }
 
 extension ValueFormat<Int> {
-    static func whole(_ range: ClosedRange<Int>, explanation: String? = nil) -> Self {
+    static func integer(_ range: ClosedRange<Int>, explanation: String? = nil) -> Self {
         Self(
             explanation ?? "\(range.lowerBound) to \(range.upperBound)", readsNumbers: true,
             read: { content in
@@ -61,7 +61,7 @@ extension ValueFormat<Int> {
 }
 
 extension ValueFormat<Bool> {
-    static var flag: Self {
+    static var boolean: Self {
         Self(
             "true or false",
             read: { content in
@@ -92,7 +92,7 @@ extension ValueFormat<SecretInFile> {
     static var secretInFile: Self {
         let path = ValueFormat<String>.path
         return Self(
-            path.explanation,
+            path.validValuesDescription,
             read: { content in
                 guard case .string(let text) = content, (1...4095).contains(text.utf8.count), !text.utf8.contains(0) else { return nil }
                 return SecretInFile(path: text)
@@ -150,7 +150,7 @@ extension ValueFormat<NodeAddress> {
 extension ValueFormat<ListenMode> {
     private static var addressesMax: Int { 16 }
 
-    static var listening: Self {
+    static var listenMode: Self {
         Self(
             "host:port, a list of up to \(addressesMax) of them, or \"off\"",
             read: { content in
@@ -200,7 +200,7 @@ extension ValueFormat<[String]> {
             write: { $0.isEmpty ? nil : "(hidden)" })
     }
 
-    static var names: Self {
+    static var nameList: Self {
         Self(
             "a list of up to \(namesMax) names",
             read: { content in
@@ -251,7 +251,7 @@ extension ValueFormat<Secret> {
 
 extension ValueFormat where Value: RawRepresentable & CaseIterable, Value.RawValue == String {
     /// The raw value of one of the enum's cases.
-    static var choice: Self {
+    static var enumCase: Self {
         let names = Value.allCases.map { quoted($0.rawValue) }
         return Self(
             names.dropLast().joined(separator: ", ") + " or " + (names.last ?? ""),

@@ -7,31 +7,31 @@ import Synchronization
 /// Lines are written whole and in order. The buffer is bounded: excess lines are dropped and replaced by a notice with their count.
 package final class LogWriter: Sendable {
     package static let standardError = LogWriter(STDERR_FILENO)
-    package static let lastLinesMs = 1000
+    package static let exitFlushTimeoutMs = 1000
 
-    static let waitingBytesMax = 256 << 10
+    static let bufferedBytesMax = 256 << 10
     /// Writes to a pipe are atomic up to this size, even with other writers.
-    private static let pieceBytesMax = Int(PIPE_BUF)
+    private static let atomicWriteBytesMax = Int(PIPE_BUF)
 
     private struct State {
-        var lines: [[UInt8]] = []
+        var queuedLines: [[UInt8]] = []
         /// The size of `queuedLines` plus the lines that are being written.
-        var bytes = 0
+        var bufferedBytes = 0
         /// The number of lines dropped since the last notice.
-        var dropped = 0
+        var droppedLineCount = 0
         var isWriting = false
         /// Prints lines without disturbing an interactive prompt. Returns false if this writer should write them itself.
-        var screen: (@Sendable ([UInt8]) -> Bool)?
-        var droppedLine: @Sendable (Int) -> [UInt8] = { Array("\($0) log lines were dropped: standard error was not read\n".utf8) }
+        var printAbovePrompt: (@Sendable ([UInt8]) -> Bool)?
+        var formatDroppedNotice: @Sendable (Int) -> [UInt8] = { Array("\($0) log lines were dropped: standard error was not read\n".utf8) }
 
-        mutating func add(_ line: [UInt8]) {
-            lines.append(line)
-            bytes += line.count
+        mutating func enqueue(_ line: [UInt8]) {
+            queuedLines.append(line)
+            bufferedBytes += line.count
         }
 
         mutating func makeDroppedNotice() -> [UInt8] {
-            defer { dropped = 0 }
-            return droppedLine(dropped)
+            defer { droppedLineCount = 0 }
+            return formatDroppedNotice(droppedLineCount)
         }
     }
 
@@ -41,41 +41,41 @@ package final class LogWriter: Sendable {
 
     package init(_ descriptor: Int32) { self.descriptor = descriptor }
 
-    func setDroppedNotice(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.droppedLine = line } }
+    func setDroppedNotice(_ line: @escaping @Sendable (Int) -> [UInt8]) { state.withLock { $0.formatDroppedNotice = line } }
 
     /// Shares the terminal with an interactive prompt. Each chunk is first offered to `screen`, on the log's queue.
-    package func share(with screen: @escaping @Sendable ([UInt8]) -> Bool) { state.withLock { $0.screen = screen } }
+    package func shareTerminal(with screen: @escaping @Sendable ([UInt8]) -> Bool) { state.withLock { $0.printAbovePrompt = screen } }
 
     /// Queues a line, which must include its line ending. Never blocks.
     package func write(_ line: [UInt8]) {
         let begins = state.withLock { state in
             // After a drop, accept lines only once the buffer is half empty. Otherwise the log would alternate between lines and drop notices.
-            guard state.bytes + line.count <= (state.dropped > 0 ? Self.waitingBytesMax / 2 : Self.waitingBytesMax) else {
-                state.dropped += 1
+            guard state.bufferedBytes + line.count <= (state.droppedLineCount > 0 ? Self.bufferedBytesMax / 2 : Self.bufferedBytesMax) else {
+                state.droppedLineCount += 1
                 return false
             }
-            if state.dropped > 0 { state.add(state.makeDroppedNotice()) }
-            state.add(line)
+            if state.droppedLineCount > 0 { state.enqueue(state.makeDroppedNotice()) }
+            state.enqueue(line)
             defer { state.isWriting = true }
             return !state.isWriting
         }
-        if begins { queue.async { self.writeAll() } }
+        if begins { queue.async { self.writeQueuedLines() } }
     }
 
     package func write(_ text: String) { write(Array(text.utf8)) }
 
     /// Waits up to `milliseconds` for all queued lines to be written.
-    package func flush(milliseconds: Int = LogWriter.lastLinesMs) {
+    package func flush(milliseconds: Int = LogWriter.exitFlushTimeoutMs) {
         let done = DispatchSemaphore(value: 0)
         queue.async { done.signal() }
         _ = done.wait(timeout: .now() + .milliseconds(milliseconds))
     }
 
-    private func writeAll() {
+    private func writeQueuedLines() {
         while let lines = dequeueLines() {
             var piece: [UInt8] = []
             for line in lines {
-                if piece.count + line.count > Self.pieceBytesMax { writeChunk(&piece) }
+                if piece.count + line.count > Self.atomicWriteBytesMax { writeChunk(&piece) }
                 piece += line
             }
             writeChunk(&piece)
@@ -85,9 +85,9 @@ package final class LogWriter: Sendable {
     /// Removes and returns the queued lines. Returns nil if there are none, in which case the next `write` restarts the writer.
     private func dequeueLines() -> [[UInt8]]? {
         state.withLock { state in
-            if state.lines.isEmpty, state.dropped > 0 { state.add(state.makeDroppedNotice()) }
-            let lines = state.lines
-            state.lines = []
+            if state.queuedLines.isEmpty, state.droppedLineCount > 0 { state.enqueue(state.makeDroppedNotice()) }
+            let lines = state.queuedLines
+            state.queuedLines = []
             state.isWriting = !lines.isEmpty
             return lines.isEmpty ? nil : lines
         }
@@ -95,7 +95,7 @@ package final class LogWriter: Sendable {
 
     /// Writes a chunk, blocking as long as necessary. On a write error, the chunk is discarded.
     private func writeChunk(_ piece: inout [UInt8]) {
-        let isTaken = state.withLock(\.screen)?(piece) ?? false
+        let isTaken = state.withLock(\.printAbovePrompt)?(piece) ?? false
         var rest = isTaken ? [] : piece[...]
         while !rest.isEmpty {
             let count = rest.withUnsafeBytes { Glibc.write(descriptor, $0.baseAddress, $0.count) }
@@ -110,7 +110,7 @@ package final class LogWriter: Sendable {
             }
         }
         let written = piece.count
-        state.withLock { $0.bytes -= written }
+        state.withLock { $0.bufferedBytes -= written }
         piece = []
     }
 }

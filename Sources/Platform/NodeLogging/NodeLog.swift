@@ -7,29 +7,29 @@ import TextProtocol
 package struct NodeLog: Sendable {
     package typealias Fields = KeyValuePairs<String, String>
 
-    package enum Weight { case notice, warning, error }
+    package enum Severity { case notice, warning, error }
 
     private struct Line {
         let level: Logger.Level
-        let explanation: String
+        let message: String
         let metadata: Logger.Metadata
     }
 
     private let logger: Logger
     /// Shared by all loggers in the process.
-    private static let repeats = Mutex(LogRateLimiter<Line>())
+    private static let rateLimiter = Mutex(LogRateLimiter<Line>())
 
     /// The level is process-wide, so that a configuration reload changes it everywhere at once.
     package init(level: Logger.Level, json: Bool) {
         logger = Logger(label: "ddbnode", factory: { _ in LineLogHandler(json: json) })
         Self.setLevel(level)
         LogWriter.standardError.setDroppedNotice { count in
-            LineLogHandler.line(json: json, .warning, "log lines were dropped: standard error was not read", [("count", "\(count)")])
+            LineLogHandler.formatLine(json: json, .warning, "log lines were dropped: standard error was not read", [("count", "\(count)")])
         }
     }
 
     package static func setLevel(_ level: Logger.Level) {
-        LineLogHandler.level.store(Logger.Level.allCases.firstIndex(of: level) ?? 0, ordering: .relaxed)
+        LineLogHandler.minimumLevelIndex.store(Logger.Level.allCases.firstIndex(of: level) ?? 0, ordering: .relaxed)
     }
 
     package func debug(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.debug, explanation(), fields) }
@@ -39,42 +39,42 @@ package struct NodeLog: Sendable {
     package func error(_ explanation: @autoclosure () -> String, _ fields: Fields = [:]) { log(.error, explanation(), fields) }
 
     /// Logs a message and also adds it to the audit log, regardless of the log level.
-    package func record(_ explanation: String, _ fields: Fields = [:], as weight: Weight = .notice, isUnprivileged: Bool = false) {
+    package func logAndAudit(_ explanation: String, _ fields: Fields = [:], as weight: Severity = .notice, isUnprivileged: Bool = false) {
         switch weight {
         case .notice: notice(explanation, fields)
         case .warning: warning(explanation, fields)
         case .error: error(explanation, fields)
         }
-        AuditLog.node.add(explanation, fields.map { ($0.key, $0.value) }, isUnprivileged: isUnprivileged)
+        AuditLog.shared.addEvent(explanation, fields.map { ($0.key, $0.value) }, isUnprivileged: isUnprivileged)
     }
 
     private func log(_ level: Logger.Level, _ explanation: @autoclosure () -> String, _ fields: Fields) {
-        guard LineLogHandler.isOn(level) else { return }
+        guard LineLogHandler.isEnabled(level) else { return }
         var metadata = Logger.Metadata()
         for (key, value) in fields { metadata[key] = .string(value) }
-        let line = Line(level: level, explanation: explanation(), metadata: metadata)
+        let line = Line(level: level, message: explanation(), metadata: metadata)
         // Debug lines are not rate-limited.
         guard level > .debug else { return write(line, 1) }
-        let key = LogRateLimiter<Line>.key(line.explanation, fields.map { ($0.key, $0.value) })
-        if let count = Self.repeats.withLock({ $0.came(key, line, nowMs: EventLoop.nowMs()) }) { write(line, count) }
+        let key = LogRateLimiter<Line>.deduplicationKey(line.message, fields.map { ($0.key, $0.value) })
+        if let count = Self.rateLimiter.withLock({ $0.recordOccurrence(key, line, nowMs: EventLoop.nowMs()) }) { write(line, count) }
     }
 
     private func write(_ line: Line, _ count: Int, agoMs: Int = 0) {
         var metadata = line.metadata
         if count > 1 { metadata["times"] = .string("\(count)") }
         if agoMs > 0 { metadata["ago_ms"] = .string("\(agoMs)") }
-        logger.log(level: line.level, "\(line.explanation)", metadata: metadata)
+        logger.log(level: line.level, "\(line.message)", metadata: metadata)
     }
 
     /// Writes the summaries of suppressed lines that are due. Call about once per second.
     package func flushSuppressedLines() {
-        for (line, count, agoMs) in Self.repeats.withLock({ $0.due(nowMs: EventLoop.nowMs()) }) { write(line, count, agoMs: agoMs) }
+        for (line, count, agoMs) in Self.rateLimiter.withLock({ $0.popDueSummaries(nowMs: EventLoop.nowMs()) }) { write(line, count, agoMs: agoMs) }
     }
 }
 
 /// Formats each event as a line and passes it to the standard error writer.
 package struct LineLogHandler: LogHandler {
-    static let level = Atomic<Int>(0)
+    static let minimumLevelIndex = Atomic<Int>(0)
 
     package let json: Bool
     package var metadata: Logger.Metadata = [:]
@@ -83,8 +83,8 @@ package struct LineLogHandler: LogHandler {
 
     init(json: Bool) { self.json = json }
 
-    package static func isOn(_ level: Logger.Level) -> Bool {
-        (Logger.Level.allCases.firstIndex(of: level) ?? 0) >= Self.level.load(ordering: .relaxed)
+    package static func isEnabled(_ level: Logger.Level) -> Bool {
+        (Logger.Level.allCases.firstIndex(of: level) ?? 0) >= Self.minimumLevelIndex.load(ordering: .relaxed)
     }
 
     package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
@@ -96,27 +96,27 @@ package struct LineLogHandler: LogHandler {
         var fields = metadata
         if let more = event.metadata { fields.merge(more) { $1 } }
         let pairs = fields.sorted { $0.key < $1.key }.map { ($0.key, "\($0.value)") }
-        LogWriter.standardError.write(Self.line(json: json, event.level, event.message.description, pairs))
+        LogWriter.standardError.write(Self.formatLine(json: json, event.level, event.message.description, pairs))
     }
 
-    package static func line(json: Bool, _ level: Logger.Level, _ explanation: String, _ pairs: [(String, String)]) -> [UInt8] {
-        let all = [("time", WallClock.text()), ("level", "\(level)"), ("msg", explanation)] + pairs
-        return Array(((json ? Self.json(all) : text(all)) + "\n").utf8)
+    package static func formatLine(json: Bool, _ level: Logger.Level, _ explanation: String, _ pairs: [(String, String)]) -> [UInt8] {
+        let all = [("time", WallClock.iso8601Timestamp()), ("level", "\(level)"), ("msg", explanation)] + pairs
+        return Array(((json ? Self.json(all) : formatKeyValuePairs(all)) + "\n").utf8)
     }
 
-    private static func text(_ all: [(String, String)]) -> String { all.map { $0.0 + "=" + quoted($0.1) }.joined(separator: " ") }
+    private static func formatKeyValuePairs(_ all: [(String, String)]) -> String { all.map { $0.0 + "=" + quotedIfNeeded($0.1) }.joined(separator: " ") }
 
     static func json(_ all: [(String, String)]) -> String {
-        "{" + all.map { escaped($0.0) + ":" + escaped($0.1) }.joined(separator: ",") + "}"
+        "{" + all.map { jsonString($0.0) + ":" + jsonString($0.1) }.joined(separator: ",") + "}"
     }
 
     /// Quotes and escapes the text only if necessary.
-    private static func quoted(_ text: String) -> String {
+    private static func quotedIfNeeded(_ text: String) -> String {
         let bare = !text.isEmpty && text.utf8.allSatisfy { $0 > 0x20 && $0 != 0x22 && $0 != 0x3d && $0 != 0x7f }
-        return bare ? text : escaped(text)
+        return bare ? text : jsonString(text)
     }
 
-    private static func escaped(_ text: String) -> String {
+    private static func jsonString(_ text: String) -> String {
         var (text, out) = (text, [UInt8]())
         text.withUTF8 { JSONText.append(string: UnsafeRawBufferPointer($0), to: &out) }
         return String(decoding: out, as: UTF8.self)

@@ -6,12 +6,12 @@ package enum FileIO {
 
     /// Returns fewer than `count` bytes only at the end of the file.
     package static func read(_ descriptor: Int32, from offset: Int, count: Int) throws(SystemError) -> [UInt8] {
-        try fill(count) { pread(descriptor, $0, $1, off_t(offset + $2)) }
+        try readFully(count) { pread(descriptor, $0, $1, off_t(offset + $2)) }
     }
 
     /// Calls `next` until `count` bytes are read or the input ends. `next` receives the destination, its capacity and the number of bytes read
     /// so far. Like read(2), it returns a byte count, 0 at the end of the input, or -1 with errno set.
-    package static func fill(_ count: Int, _ next: (UnsafeMutableRawPointer?, Int, Int) -> Int) throws(SystemError) -> [UInt8] {
+    package static func readFully(_ count: Int, _ next: (UnsafeMutableRawPointer?, Int, Int) -> Int) throws(SystemError) -> [UInt8] {
         var failure: SystemError?
         let bytes = [UInt8](unsafeUninitializedCapacity: count) { bytes, done in
             while done < count {
@@ -30,7 +30,7 @@ package enum FileIO {
     package static func readAll(_ descriptor: Int32, bytesMax: Int) throws(SystemError) -> [UInt8] {
         var bytes: [UInt8] = []
         while true {
-            let chunk = try fill(chunkBytes) { to, most, _ in Glibc.read(descriptor, to, most) }
+            let chunk = try readFully(chunkBytes) { to, most, _ in Glibc.read(descriptor, to, most) }
             guard bytes.count + chunk.count <= bytesMax else { throw SystemError("read", EFBIG) }
             bytes += chunk
             if chunk.count < chunkBytes { return bytes }
@@ -70,7 +70,7 @@ package enum FileIO {
     }
 
     /// Returns the names in a directory except `.` and `..`.
-    package static func names(in directory: String) throws(SystemError) -> [String] {
+    package static func entryNames(in directory: String) throws(SystemError) -> [String] {
         guard let handle = opendir(directory) else { throw SystemError("opendir") }
         defer { closedir(handle) }
         var names: [String] = []

@@ -9,7 +9,7 @@ package enum SystemThread {
     }
 
     /// Starts the thread. Returns nil on success, or the error number if the thread cannot be created.
-    package static func run(_ body: @escaping @Sendable () -> Void) -> Int32? {
+    package static func spawn(_ body: @escaping @Sendable () -> Void) -> Int32? {
         let box = Unmanaged.passRetained(Body(body))
         var thread = pthread_t()
         let code = pthread_create(

@@ -3,44 +3,44 @@ package import EventLoop
 /// The client side of TLS for a blocking connection.
 package final class BlockingTransport {
     private let transport: any Transport
-    private let room = UnsafeMutableRawBufferPointer.allocate(byteCount: 96 << 10, alignment: 16)
+    private let plaintextBuffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 96 << 10, alignment: 16)
 
     /// The maximum number of received bytes that one call to `decrypt` accepts.
     package static let chunkBytesMax = 64 << 10
 
     package init(_ transport: any Transport) { self.transport = transport }
 
-    deinit { room.deallocate() }
+    deinit { plaintextBuffer.deallocate() }
 
-    package var isReady: Bool { transport.isReady }
+    package var isHandshakeComplete: Bool { transport.isHandshakeComplete }
 
-    package func begin() throws(TransportError) -> [UInt8] {
+    package func beginHandshake() throws(TransportError) -> [UInt8] {
         var wire: [UInt8] = []
-        try transport.begin(into: &wire)
+        try transport.beginHandshake(into: &wire)
         return wire
     }
 
-    package func sealed(_ bytes: [UInt8]) throws(TransportError) -> [UInt8] {
+    package func encrypt(_ bytes: [UInt8]) throws(TransportError) -> [UInt8] {
         var wire: [UInt8] = []
-        try transport.seal(bytes, into: &wire)
+        try transport.encrypt(bytes, into: &wire)
         return wire
     }
 
-    package struct Opened {
-        package var bytes: [UInt8] = []
+    package struct DecryptionResult {
+        package var plaintext: [UInt8] = []
         /// TLS protocol data to send back to the node.
-        package var answer: [UInt8] = []
+        package var replyRecords: [UInt8] = []
         /// Whether the node has closed the TLS stream.
-        package var isLast = false
+        package var isEndOfStream = false
     }
 
-    package func open(_ bytes: ArraySlice<UInt8>) throws(TransportError) -> Opened {
-        var found = Opened()
+    package func decrypt(_ bytes: ArraySlice<UInt8>) throws(TransportError) -> DecryptionResult {
+        var found = DecryptionResult()
         let opened = try bytes.withUnsafeBytes { raw in
-            Result { () throws(TransportError) in try transport.open(raw, into: room, answering: &found.answer) }
+            Result { () throws(TransportError) in try transport.decrypt(raw, into: plaintextBuffer, answering: &found.replyRecords) }
         }.get()
-        found.bytes = Array(room[..<opened.count])
-        found.isLast = opened.isLast
+        found.plaintext = Array(plaintextBuffer[..<opened.count])
+        found.isEndOfStream = opened.isEndOfStream
         return found
     }
 }

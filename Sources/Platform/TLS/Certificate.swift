@@ -10,9 +10,9 @@ final class Certificate {
     deinit { X509_free(pointer) }
 
     /// Parses all certificates in a PEM text.
-    static func all(in text: [UInt8]) throws(TransportError) -> [Certificate] {
+    static func parseAll(in text: [UInt8]) throws(TransportError) -> [Certificate] {
         var found: [Certificate] = []
-        try PEM.read(text) { reader in
+        try PEM.readObjects(text) { reader in
             guard let next = PEM_read_bio_X509(reader, nil, nil, nil) else { return false }
             found.append(Certificate(next))
             return true
@@ -21,7 +21,7 @@ final class Certificate {
     }
 
     var names: CertificateNames {
-        CertificateNames(subject: Self.bytes(of: X509_get_subject_name(pointer)), issuer: Self.bytes(of: X509_get_issuer_name(pointer)))
+        CertificateNames(subject: Self.derBytes(of: X509_get_subject_name(pointer)), issuer: Self.derBytes(of: X509_get_issuer_name(pointer)))
     }
 
     /// The subject's common name, or nil unless there is exactly one.
@@ -36,7 +36,7 @@ final class Certificate {
         return String(validating: UnsafeBufferPointer(start: text, count: Int(count)), as: UTF8.self)
     }
 
-    private static func bytes(of name: OpaquePointer?) -> [UInt8] {
+    private static func derBytes(of name: OpaquePointer?) -> [UInt8] {
         var start: UnsafePointer<UInt8>?
         var count = 0
         guard X509_NAME_get0_der(name, &start, &count) == 1, let start else { return [] }
@@ -50,7 +50,7 @@ final class Certificate {
     }
 
     /// Negative if the certificate has expired.
-    var secondsLeft: Int {
+    var secondsUntilExpiry: Int {
         var days: Int32 = 0, seconds: Int32 = 0
         guard ASN1_TIME_diff(&days, &seconds, nil, X509_get0_notAfter(pointer)) == 1 else { return -1 }
         return Int(days) * 86400 + Int(seconds)
@@ -60,7 +60,7 @@ final class Certificate {
 enum PEM {
     /// Calls `next` with a BIO over `text` until it returns false, and returns the number of PEM objects read. Throws on a malformed object.
     @discardableResult
-    static func read(_ text: [UInt8], _ next: (OpaquePointer?) -> Bool) throws(TransportError) -> Int {
+    static func readObjects(_ text: [UInt8], _ next: (OpaquePointer?) -> Bool) throws(TransportError) -> Int {
         let memory = BIO_new(BIO_s_mem())
         defer { BIO_free(memory) }
         BIO_write(memory, text, Int32(clamping: text.count))
@@ -73,7 +73,7 @@ enum PEM {
         return count
     }
 
-    static func text(_ write: (OpaquePointer?) -> Int32) -> [UInt8] {
+    static func captureOutput(_ write: (OpaquePointer?) -> Int32) -> [UInt8] {
         let memory = BIO_new(BIO_s_mem())
         defer { BIO_free(memory) }
         guard write(memory) == 1 else { return [] }

@@ -6,11 +6,11 @@ import Digests
 /// secrecy). A man in the middle without the secret cannot complete the handshake.
 package struct ClusterKey: Sendable, Equatable {
     /// The name by which the peer selects the key. It reveals no more about the secret than the handshake does.
-    let identity: [UInt8]
+    let pskIdentity: [UInt8]
     let key: [UInt8]
 
     package init(secret: [UInt8]) {
         key = Digests.hmacSHA256(key: secret, Array("ddbnode: key between nodes".utf8))
-        identity = Array("ddbnode \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))".utf8)
+        pskIdentity = Array("ddbnode \(Digests.hex(Array(Digests.hmacSHA256(key: key, Array("identity".utf8)).prefix(8))))".utf8)
     }
 }

@@ -8,33 +8,33 @@ import Synchronization
 package final class DatabaseTLS: Sendable {
     private static let cachedContextsMax = 256
 
-    private let authority: TLSIdentity
+    private let caIdentity: TLSIdentity
     private let isTrustedByServer: Bool
     /// The key and certificate of the MariaDB server.
-    package let server: TLSIdentity
-    private let contexts = Mutex<[NegotiatedTLS: TLSContext]>([:])
+    package let serverIdentity: TLSIdentity
+    private let cachedContexts = Mutex<[NegotiatedTLS: TLSContext]>([:])
 
     /// - Parameter isTrustedByServer: whether MariaDB trusts the node's CA. If false, the node presents no client certificates.
     package init(isTrustedByServer: Bool) throws(TransportError) {
         self.isTrustedByServer = isTrustedByServer
-        authority = try TLSIdentity.make("ddbnode", .authority)
-        server = try TLSIdentity.make("ddbnode database", .server(["localhost"]))
+        caIdentity = try TLSIdentity.generate("ddbnode", .authority)
+        serverIdentity = try TLSIdentity.generate("ddbnode database", .server(["localhost"]))
     }
 
     /// The CA certificates that the server must trust, as PEM.
-    package var authorities: [UInt8] { authority.certificates }
+    package var caCertificates: [UInt8] { caIdentity.certificates }
 
     /// Returns a transport that mirrors the TLS parameters that a client negotiated with the node.
     package func transport(like client: NegotiatedTLS) throws(TransportError) -> any Transport {
-        if let known = contexts.withLock({ $0[client] }) { return try known.transport() }
+        if let known = cachedContexts.withLock({ $0[client] }) { return try known.makeTransport() }
         let identity = try (isTrustedByServer ? client.certificate : nil).map { (names) throws(TransportError) in
-            try authority.issue(names.issuer, .authority).issue(names.subject, .client)
+            try caIdentity.issueIdentity(names.issuer, .authority).issueIdentity(names.subject, .client)
         }
-        let new = try TLSContext.toServer(identity: identity, ciphers: client.version == "TLSv1.3" ? client.cipher : nil)
-        contexts.withLock {
+        let new = try TLSContext.forOutgoingToServer(identity: identity, ciphers: client.version == "TLSv1.3" ? client.cipher : nil)
+        cachedContexts.withLock {
             if $0.count >= Self.cachedContextsMax { $0 = [:] }
             $0[client] = new
         }
-        return try new.transport()
+        return try new.makeTransport()
     }
 }

@@ -10,53 +10,53 @@ package final class TLSContext: @unchecked Sendable {
         case tls12 = "1.2"
         case tls13 = "1.3"
 
-        fileprivate var number: Int32 { self == .tls12 ? TLS1_2_VERSION : TLS1_3_VERSION }
+        fileprivate var openSSLVersionCode: Int32 { self == .tls12 ? TLS1_2_VERSION : TLS1_3_VERSION }
     }
 
     let pointer: OpaquePointer
     let isServer: Bool
     /// The pre-shared keys. The first one is offered on outgoing connections.
-    let keys: [ClusterKey]
+    let preSharedKeys: [ClusterKey]
     /// A digest of the CAs and CRLs that verify client certificates. Empty if no certificate is requested.
-    private(set) var trusted: [UInt8] = []
+    private(set) var trustStoreDigest: [UInt8] = []
 
     private init(isServer: Bool, _ keys: [ClusterKey] = [], minimum: Version = .tls12) throws(TransportError) {
         guard let pointer = SSL_CTX_new(isServer ? TLS_server_method() : TLS_client_method()) else { throw .openSSL("cannot create a TLS context") }
         self.pointer = pointer
         self.isServer = isServer
-        self.keys = keys
-        ddb_set_up(pointer, minimum.number)
+        self.preSharedKeys = keys
+        ddb_set_up(pointer, minimum.openSSLVersionCode)
         guard SSL_CTX_set_cipher_list(pointer, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1 else { throw .openSSL("cannot set the ciphers") }
     }
 
     deinit { SSL_CTX_free(pointer) }
 
-    package func transport() throws(TransportError) -> any Transport { try TLSTransport(self) }
+    package func makeTransport() throws(TransportError) -> any Transport { try TLSTransport(self) }
 
     // MARK: Factories
 
     /// Creates the context for outgoing connections to other nodes, which must know the secret.
-    package static func toNodes(_ keys: [ClusterKey]) throws(TransportError) -> TLSContext {
+    package static func forOutgoingToNodes(_ keys: [ClusterKey]) throws(TransportError) -> TLSContext {
         let context = try TLSContext(isServer: false, keys, minimum: .tls13)
         // The pre-shared key works only with these cipher suites.
         guard SSL_CTX_set_ciphersuites(context.pointer, "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256") == 1 else {
             throw .openSSL("cannot set the ciphers")
         }
-        SSL_CTX_set_psk_use_session_callback(context.pointer, TLSTransport.offerKey)
+        SSL_CTX_set_psk_use_session_callback(context.pointer, TLSTransport.offerPSKCallback)
         return context
     }
 
     /// Creates the context for incoming connections: clients see the certificate, and nodes use one of `keys`. If `clients` is nil, only
     /// nodes can connect.
     package static func forIncoming(_ clients: ClientTLS?, _ keys: [ClusterKey]) throws(TransportError) -> TLSContext {
-        let context = try TLSContext(isServer: true, keys, minimum: clients?.minimum ?? .tls13)
-        SSL_CTX_set_psk_find_session_callback(context.pointer, TLSTransport.findKey)
+        let context = try TLSContext(isServer: true, keys, minimum: clients?.minimumVersion ?? .tls13)
+        SSL_CTX_set_psk_find_session_callback(context.pointer, TLSTransport.findPSKCallback)
         SSL_CTX_set_num_tickets(context.pointer, 1)
         guard let clients else { return context }
-        if let groups = clients.groups { try context.use(groups: groups) }
-        if let ciphers = clients.ciphers { try context.use(ciphers: ciphers) }
-        try clients.identity.use(in: context.pointer)
-        if let authorities = clients.authorities { try context.requestClientCertificates(for: authorities, clients.revocations) }
+        if let groups = clients.keyExchangeGroups { try context.restrict(groups: groups) }
+        if let ciphers = clients.ciphers { try context.restrict(ciphers: ciphers) }
+        try clients.identity.install(in: context.pointer)
+        if let authorities = clients.caCertificates { try context.requestClientCertificates(for: authorities, clients.revocationLists) }
         return context
     }
 
@@ -65,15 +65,15 @@ package final class TLSContext: @unchecked Sendable {
     ///   - identity: the client certificate to present, if any.
     ///   - authorities: the CAs that verify the server, as PEM. If nil, the server is not verified.
     ///   - host: the name or address that the server's certificate must contain.
-    package static func toServer(
+    package static func forOutgoingToServer(
         identity: TLSIdentity? = nil, authorities: [UInt8]? = nil, host: String? = nil, ciphers: String? = nil, groups: String? = nil
     ) throws(TransportError) -> TLSContext {
         let context = try TLSContext(isServer: false)
-        if let ciphers { try context.use(ciphers: ciphers) }
-        if let groups { try context.use(groups: groups) }
-        try identity?.use(in: context.pointer)
+        if let ciphers { try context.restrict(ciphers: ciphers) }
+        if let groups { try context.restrict(groups: groups) }
+        try identity?.install(in: context.pointer)
         guard let authorities else { return context }
-        try context.trust(authorities, nil)
+        try context.addToTrustStore(authorities, nil)
         SSL_CTX_set_verify(context.pointer, SSL_VERIFY_PEER, nil)
         guard let host else { return context }
         let wanted = SSL_CTX_get0_param(context.pointer)
@@ -88,11 +88,11 @@ package final class TLSContext: @unchecked Sendable {
 
     /// Sets the allowed ciphers. OpenSSL has separate lists for TLS 1.3 (names that start with `TLS_`) and TLS 1.2. A context that accepts
     /// nodes always keeps the suite that the pre-shared key needs.
-    private func use(ciphers: String) throws(TransportError) {
+    private func restrict(ciphers: String) throws(TransportError) {
         let names = ciphers.split(separator: ":")
         let (new, old) = (names.filter { $0.hasPrefix("TLS_") }, names.filter { !$0.hasPrefix("TLS_") })
         if !new.isEmpty {
-            let kept = isServer && !keys.isEmpty ? ["TLS_AES_128_GCM_SHA256"] : []
+            let kept = isServer && !preSharedKeys.isEmpty ? ["TLS_AES_128_GCM_SHA256"] : []
             guard SSL_CTX_set_ciphersuites(pointer, (new.map(String.init) + kept).joined(separator: ":")) == 1 else {
                 throw .openSSL("no supported cipher in \(ciphers)")
             }
@@ -100,27 +100,27 @@ package final class TLSContext: @unchecked Sendable {
         if !old.isEmpty, SSL_CTX_set_cipher_list(pointer, old.joined(separator: ":")) != 1 { throw .openSSL("no supported cipher in \(ciphers)") }
     }
 
-    private func use(groups: String) throws(TransportError) {
+    private func restrict(groups: String) throws(TransportError) {
         guard ddb_set_groups(pointer, groups) == 1 else { throw .openSSL("OpenSSL does not know all of the groups \(groups)") }
     }
 
     private func requestClientCertificates(for authorities: [UInt8], _ revocations: [UInt8]?) throws(TransportError) {
-        for authority in try trust(authorities, revocations) { SSL_CTX_add_client_CA(pointer, authority.pointer) }
-        trusted = Digests.hmacSHA256(key: authorities, revocations ?? [0])
+        for authority in try addToTrustStore(authorities, revocations) { SSL_CTX_add_client_CA(pointer, authority.pointer) }
+        trustStoreDigest = Digests.hmacSHA256(key: authorities, revocations ?? [0])
         // A client certificate is optional, but one that is presented must be valid.
         SSL_CTX_set_verify(pointer, SSL_VERIFY_PEER, nil)
     }
 
     @discardableResult
-    private func trust(_ authorities: [UInt8], _ revocations: [UInt8]?) throws(TransportError) -> [Certificate] {
+    private func addToTrustStore(_ authorities: [UInt8], _ revocations: [UInt8]?) throws(TransportError) -> [Certificate] {
         let store = SSL_CTX_get_cert_store(pointer)
-        let certificates = try Certificate.all(in: authorities)
+        let certificates = try Certificate.parseAll(in: authorities)
         guard !certificates.isEmpty else { throw .openSSL("there is no certificate in it") }
         for certificate in certificates where X509_STORE_add_cert(store, certificate.pointer) != 1 { throw .openSSL("a certificate can't be used") }
         // Any listed certificate can be a trust anchor, even without its root.
         var flags = UInt(X509_V_FLAG_PARTIAL_CHAIN)
         if let revocations {
-            let count = try PEM.read(revocations) { reader in
+            let count = try PEM.readObjects(revocations) { reader in
                 guard let list = PEM_read_bio_X509_CRL(reader, nil, nil, nil) else { return false }
                 defer { X509_CRL_free(list) }
                 return X509_STORE_add_crl(store, list) == 1

@@ -7,20 +7,20 @@ import NodeConfig
 final class TLSTransport: Transport {
     private let context: TLSContext
     let ssl: OpaquePointer
-    private(set) var isReady = false
+    private(set) var isHandshakeComplete = false
     /// Whether the peer proved in the handshake that it knows the cluster secret.
-    private(set) var isNode = false
-    private(set) var agreement: NegotiatedTLS?
-    private(set) var key: ClusterKey?
-    private var input = UnsafeRawBufferPointer(start: nil, count: 0)
-    private var output: [UInt8] = []
+    private(set) var isPeerClusterNode = false
+    private(set) var negotiatedTLS: NegotiatedTLS?
+    private(set) var preSharedKey: ClusterKey?
+    private var encryptedInput = UnsafeRawBufferPointer(start: nil, count: 0)
+    private var encryptedOutput: [UInt8] = []
     /// A copy of the identity that outlives `offerPSKCallback`, because OpenSSL reads it after the callback returns.
-    private var offeredIdentity: UnsafeMutablePointer<UInt8>?
+    private var offeredPSKIdentity: UnsafeMutablePointer<UInt8>?
 
     init(_ context: TLSContext) throws(TransportError) {
         guard let ssl = SSL_new(context.pointer) else { throw .openSSL("cannot set up TLS for this connection") }
         (self.context, self.ssl) = (context, ssl)
-        guard let method = Self.method, let bio = BIO_new(method) else { throw .openSSL("cannot set up TLS for this connection") }
+        guard let method = Self.bioMethod, let bio = BIO_new(method) else { throw .openSSL("cannot set up TLS for this connection") }
         BIO_set_data(bio, Unmanaged.passUnretained(self).toOpaque())
         BIO_set_init(bio, 1)
         SSL_set_bio(ssl, bio, bio)
@@ -30,21 +30,21 @@ final class TLSTransport: Transport {
 
     deinit {
         SSL_free(ssl)
-        offeredIdentity?.deallocate()
+        offeredPSKIdentity?.deallocate()
     }
 
     // MARK: Transport
 
-    func begin(into wire: inout [UInt8]) throws(TransportError) { try writing(into: &wire) { () throws(TransportError) in try handshake() } }
+    func beginHandshake(into wire: inout [UInt8]) throws(TransportError) { try capturingOutput(into: &wire) { () throws(TransportError) in try continueHandshake() } }
 
-    func open(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
+    func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> DecryptedBytes
     {
-        input = bytes
-        defer { input = UnsafeRawBufferPointer(start: nil, count: 0) }
-        return try writing(into: &wire) { () throws(TransportError) in
-            if !isReady { try handshake() }
-            return isReady ? try read(into: room) : DecryptedBytes(count: 0, isLast: false)
+        encryptedInput = bytes
+        defer { encryptedInput = UnsafeRawBufferPointer(start: nil, count: 0) }
+        return try capturingOutput(into: &wire) { () throws(TransportError) in
+            if !isHandshakeComplete { try continueHandshake() }
+            return isHandshakeComplete ? try read(into: room) : DecryptedBytes(count: 0, isLast: false)
         }
     }
 
@@ -55,7 +55,7 @@ final class TLSTransport: Transport {
             let new = SSL_read(ssl, room.baseAddress.map { $0 + count }, Int32(room.count - count))
             guard new <= 0 else {
                 count += Int(new)
-                if input.isEmpty, SSL_has_pending(ssl) == 0 { return DecryptedBytes(count: count, isLast: false) }
+                if encryptedInput.isEmpty, SSL_has_pending(ssl) == 0 { return DecryptedBytes(count: count, isLast: false) }
                 continue
             }
             switch SSL_get_error(ssl, new) {
@@ -71,8 +71,8 @@ final class TLSTransport: Transport {
     /// which is much cheaper than clearing.
     private static func clearErrors() { if ERR_peek_last_error() != 0 { ERR_clear_error() } }
 
-    func seal(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
-        try writing(into: &wire) { () throws(TransportError) in
+    func encrypt(_ bytes: [UInt8], into wire: inout [UInt8]) throws(TransportError) {
+        try capturingOutput(into: &wire) { () throws(TransportError) in
             Self.clearErrors()
             var done = 0
             while done < bytes.count {
@@ -83,20 +83,20 @@ final class TLSTransport: Transport {
         }
     }
 
-    func end(into wire: inout [UInt8]) {
-        guard isReady else { return }
-        writing(into: &wire) { _ = SSL_shutdown(ssl) }
+    func appendCloseNotify(into wire: inout [UInt8]) {
+        guard isHandshakeComplete else { return }
+        capturingOutput(into: &wire) { _ = SSL_shutdown(ssl) }
         ERR_clear_error()
     }
 
     /// Appends OpenSSL's output during `body` to `wire`.
-    private func writing<Value, Problem: Error>(into wire: inout [UInt8], _ body: () throws(Problem) -> Value) throws(Problem) -> Value {
-        swap(&output, &wire)
-        defer { swap(&output, &wire) }
+    private func capturingOutput<Value, Problem: Error>(into wire: inout [UInt8], _ body: () throws(Problem) -> Value) throws(Problem) -> Value {
+        swap(&encryptedOutput, &wire)
+        defer { swap(&encryptedOutput, &wire) }
         return try body()
     }
 
-    private func handshake() throws(TransportError) {
+    private func continueHandshake() throws(TransportError) {
         ERR_clear_error()
         let result = SSL_do_handshake(ssl)
         guard result == 1 else {
@@ -105,39 +105,39 @@ final class TLSTransport: Transport {
             // OpenSSL reports "wrong version number" if the peer does not use TLS at all.
             throw context.isServer || !error.description.hasSuffix("wrong version number") ? error : .peerHasNoTLS
         }
-        isNode = isNode && SSL_session_reused(ssl) == 1
-        guard context.isServer || context.keys.isEmpty || isNode else {
+        isPeerClusterNode = isPeerClusterNode && SSL_session_reused(ssl) == 1
+        guard context.isServer || context.preSharedKeys.isEmpty || isPeerClusterNode else {
             throw TransportError("the other side does not know this cluster's secret")
         }
-        isReady = true
+        isHandshakeComplete = true
         let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init)
-        agreement = NegotiatedTLS(
+        negotiatedTLS = NegotiatedTLS(
             version: String(cString: SSL_get_version(ssl)), cipher: String(cString: SSL_CIPHER_get_name(SSL_get_current_cipher(ssl))),
             certificate: SSL_get_verify_result(ssl) == Int(X509_V_OK) ? certificate?.names : nil)
     }
 
-    var commonName: String? {
-        guard agreement?.certificate != nil, let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init) else { return nil }
+    var peerCommonName: String? {
+        guard negotiatedTLS?.certificate != nil, let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init) else { return nil }
         return certificate.commonName
     }
 
     /// The `trustStoreDigest` of the context that last verified the peer's certificate.
-    private lazy var trusted = context.trusted
+    private lazy var verifiedTrustStoreDigest = context.trustStoreDigest
 
     /// Whether the context `new` would also accept the peer's certificate.
     func isTrusted(by new: TLSContext) -> Bool {
-        guard new.trusted != trusted else { return true }
+        guard new.trustStoreDigest != verifiedTrustStoreDigest else { return true }
         defer { ERR_clear_error() }
         guard let certificate = SSL_get1_peer_certificate(ssl).map(Certificate.init), let check = X509_STORE_CTX_new() else { return false }
         defer { X509_STORE_CTX_free(check) }
         guard X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(new.pointer), certificate.pointer, SSL_get_peer_cert_chain(ssl)) == 1,
             X509_STORE_CTX_set_default(check, "ssl_client") == 1, X509_verify_cert(check) == 1
         else { return false }
-        trusted = new.trusted
+        verifiedTrustStoreDigest = new.trustStoreDigest
         return true
     }
 
-    var fingerprint: [UInt8]? {
+    var localCertificateHash: [UInt8]? {
         guard let own = SSL_get_certificate(ssl) else { return nil }
         X509_up_ref(own)
         return Certificate(own).fingerprint
@@ -150,11 +150,11 @@ final class TLSTransport: Transport {
     }
 
     /// TLS_AES_128_GCM_SHA256
-    private static let cipher: [UInt8] = [0x13, 0x01]
+    private static let pskCipherSuiteID: [UInt8] = [0x13, 0x01]
 
     /// Wraps the key in an SSL_SESSION, because OpenSSL treats a pre-shared key as a resumed session.
-    private static func session(_ ssl: OpaquePointer?, _ key: ClusterKey) -> OpaquePointer? {
-        guard let session = SSL_SESSION_new(), let cipher = SSL_CIPHER_find(ssl, cipher) else { return nil }
+    private static func makePSKSession(_ ssl: OpaquePointer?, _ key: ClusterKey) -> OpaquePointer? {
+        guard let session = SSL_SESSION_new(), let cipher = SSL_CIPHER_find(ssl, pskCipherSuiteID) else { return nil }
         guard SSL_SESSION_set1_master_key(session, key.key, key.key.count) == 1, SSL_SESSION_set_cipher(session, cipher) == 1,
             SSL_SESSION_set_protocol_version(session, TLS1_3_VERSION) == 1, ddb_place(session) == 1
         else {
@@ -164,40 +164,40 @@ final class TLSTransport: Transport {
         return session
     }
 
-    static let offerKey: SSL_psk_use_session_cb_func = { ssl, digest, identity, count, session in
-        guard let this = transport(of: ssl), let key = this.context.keys.first else { return 1 }
-        let kept = UnsafeMutablePointer<UInt8>.allocate(capacity: key.identity.count)
-        kept.initialize(from: key.identity, count: key.identity.count)
-        this.offeredIdentity?.deallocate()
-        this.offeredIdentity = kept
+    static let offerPSKCallback: SSL_psk_use_session_cb_func = { ssl, digest, identity, count, session in
+        guard let this = transport(of: ssl), let key = this.context.preSharedKeys.first else { return 1 }
+        let kept = UnsafeMutablePointer<UInt8>.allocate(capacity: key.pskIdentity.count)
+        kept.initialize(from: key.pskIdentity, count: key.pskIdentity.count)
+        this.offeredPSKIdentity?.deallocate()
+        this.offeredPSKIdentity = kept
         identity?.pointee = UnsafePointer(kept)
-        count?.pointee = key.identity.count
-        session?.pointee = TLSTransport.session(ssl, key)
-        this.isNode = true
-        this.key = key
+        count?.pointee = key.pskIdentity.count
+        session?.pointee = TLSTransport.makePSKSession(ssl, key)
+        this.isPeerClusterNode = true
+        this.preSharedKey = key
         return session?.pointee == nil ? 0 : 1
     }
 
-    static let findKey: SSL_psk_find_session_cb_func = { ssl, identity, count, session in
+    static let findPSKCallback: SSL_psk_find_session_cb_func = { ssl, identity, count, session in
         session?.pointee = nil
         guard let this = transport(of: ssl) else { return 0 }
         // OpenSSL calls this callback for each key that the peer offers, until one is usable. Discard the result of any earlier call.
-        (this.isNode, this.key) = (false, nil)
+        (this.isPeerClusterNode, this.preSharedKey) = (false, nil)
         let wanted = UnsafeBufferPointer(start: identity, count: count)
-        guard let key = this.context.keys.first(where: { $0.identity.elementsEqual(wanted) }) else { return 1 }
-        session?.pointee = TLSTransport.session(ssl, key)
-        this.isNode = session?.pointee != nil
-        this.key = key
+        guard let key = this.context.preSharedKeys.first(where: { $0.pskIdentity.elementsEqual(wanted) }) else { return 1 }
+        session?.pointee = TLSTransport.makePSKSession(ssl, key)
+        this.isPeerClusterNode = session?.pointee != nil
+        this.preSharedKey = key
         return 1
     }
 
     // MARK: BIO callbacks
 
-    private nonisolated(unsafe) static let method: OpaquePointer? = {
+    private nonisolated(unsafe) static let bioMethod: OpaquePointer? = {
         let method = BIO_meth_new(BIO_get_new_index() | BIO_TYPE_SOURCE_SINK, "ddbnode")
         BIO_meth_set_write(method) { bio, bytes, count in
             guard let this = BIO_get_data(bio), let bytes else { return -1 }
-            Unmanaged<TLSTransport>.fromOpaque(this).takeUnretainedValue().output.append(
+            Unmanaged<TLSTransport>.fromOpaque(this).takeUnretainedValue().encryptedOutput.append(
                 contentsOf: UnsafeRawBufferPointer(start: bytes, count: Int(count)))
             return count
         }
@@ -212,10 +212,10 @@ final class TLSTransport: Transport {
     }()
 
     private func consumeInput(_ room: UnsafeMutablePointer<CChar>, _ count: Int) -> Int {
-        let taken = min(count, input.count)
-        guard taken > 0, let start = input.baseAddress else { return 0 }
+        let taken = min(count, encryptedInput.count)
+        guard taken > 0, let start = encryptedInput.baseAddress else { return 0 }
         memcpy(room, start, taken)
-        input = UnsafeRawBufferPointer(rebasing: input[taken...])
+        encryptedInput = UnsafeRawBufferPointer(rebasing: encryptedInput[taken...])
         return taken
     }
 }

@@ -9,7 +9,7 @@ package enum ArtificialEvent {
     ///
     /// Source: https://mariadb.com/kb/en/rotate_event/
     package static func rotate(file: String, position: UInt64, serverID: UInt32, checksum: Checksum) -> [UInt8] {
-        event(.rotate, flags: EventHeader.artificial, serverID: serverID, endPosition: 0, checksum: checksum) {
+        encode(.rotate, flags: EventHeader.artificialFlag, serverID: serverID, endPosition: 0, checksum: checksum) {
             $0.append(littleEndian: position)
             $0.append(contentsOf: file.utf8)
         }
@@ -25,29 +25,29 @@ package enum ArtificialEvent {
     ///
     /// Source: https://mariadb.com/kb/en/heartbeat_log_event/
     package static func heartbeat(file: String, position: UInt32, serverID: UInt32, checksum: Checksum) -> [UInt8] {
-        event(.heartbeat, flags: 0, serverID: serverID, endPosition: position, checksum: checksum) { $0.append(contentsOf: file.utf8) }
+        encode(.heartbeat, flags: 0, serverID: serverID, endPosition: position, checksum: checksum) { $0.append(contentsOf: file.utf8) }
     }
 
     /// Lists the transactions that precede the next one in the stream. `endPosition` is that transaction's file offset, or 0 if unknown.
     ///
     /// Source: https://mariadb.com/kb/en/gtid_list_event/
     package static func gtidList(_ gtids: [GTID], serverID: UInt32, endPosition: UInt32 = 0, checksum: Checksum) -> [UInt8] {
-        event(.gtidList, flags: EventHeader.artificial, serverID: serverID, endPosition: endPosition, checksum: checksum) {
+        encode(.gtidList, flags: EventHeader.artificialFlag, serverID: serverID, endPosition: endPosition, checksum: checksum) {
             $0.append(littleEndian: UInt32(gtids.count))
             for gtid in gtids {
                 $0.append(littleEndian: gtid.domain)
-                $0.append(littleEndian: gtid.server)
+                $0.append(littleEndian: gtid.serverID)
                 $0.append(littleEndian: gtid.sequence)
             }
         }
     }
 
-    private static func event(
+    private static func encode(
         _ type: EventType, flags: UInt16, serverID: UInt32, endPosition: UInt32, checksum: Checksum, body: (inout [UInt8]) -> Void
     ) -> [UInt8] {
         var fields: [UInt8] = []
         body(&fields)
-        return SyntheticEvent.event(
+        return SyntheticEvent.encode(
             type, timestamp: 0, flags: flags, serverID: serverID, endPosition: endPosition, checksum: checksum, fields: fields)
     }
 }

@@ -10,7 +10,7 @@ package struct CompleteGroups: Sendable {
 
     package private(set) var groups: [Group] = []
     /// The offset after the last complete transaction, or after any events outside a transaction that follow it.
-    package private(set) var end = 0
+    package private(set) var consumedBytes = 0
 
     /// Parses up to the first incomplete event. Throws if the bytes are not valid events.
     package init(_ piece: UnsafeRawBufferPointer, _ checksum: Checksum) throws(BinlogError) {
@@ -24,10 +24,10 @@ package struct CompleteGroups: Sendable {
             at += header.eventBytes
             switch try tracker.received(event) {
             case .groupBegan, .groupContinued: continue
-            case .groupEnded(let gtid): groups.append(Group(gtid: gtid, range: end..<at))
+            case .groupEnded(let gtid): groups.append(Group(gtid: gtid, range: consumedBytes..<at))
             case .ignored, .formatDescription: guard tracker.openGroup == nil else { continue }
             }
-            end = at
+            consumedBytes = at
         }
     }
 }

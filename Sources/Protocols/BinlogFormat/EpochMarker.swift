@@ -6,7 +6,7 @@ package import ClusterModel
 /// everything before it is committed once a quorum has stored it.
 package enum EpochMarker {
     /// The DDL for the marker's table, which every cluster has from bootstrap on.
-    package static let tableDefinition = [
+    package static let createTableStatements = [
         "CREATE DATABASE IF NOT EXISTS ddbnode",
         """
         CREATE TABLE IF NOT EXISTS ddbnode.epochs (epoch BIGINT UNSIGNED NOT NULL PRIMARY KEY, node INT UNSIGNED NOT NULL, \
@@ -16,20 +16,20 @@ package enum EpochMarker {
 
     /// Returns the marker's events in binlog file format, or nil if the GTID's server ID is not a master's. `timestamp` is Unix time in
     /// seconds.
-    package static func group(_ gtid: GTID, timestamp: UInt32, checksum: Checksum) -> [UInt8]? {
+    package static func encodeTransaction(_ gtid: GTID, timestamp: UInt32, checksum: Checksum) -> [UInt8]? {
         guard let writer = gtid.writer else { return nil }
         let sql = "REPLACE INTO ddbnode.epochs VALUES (\(writer.epoch), \(writer.node), UTC_TIMESTAMP())"
         var out: [UInt8] = []
         func add(_ type: EventType, _ body: (inout [UInt8]) -> Void) {
             var fields: [UInt8] = []
             body(&fields)
-            out += SyntheticEvent.event(
-                type, timestamp: timestamp, flags: 0, serverID: gtid.server, endPosition: 0, checksum: checksum, fields: fields)
+            out += SyntheticEvent.encode(
+                type, timestamp: timestamp, flags: 0, serverID: gtid.serverID, endPosition: 0, checksum: checksum, fields: fields)
         }
         add(.gtid) {
             $0.append(littleEndian: gtid.sequence)
             $0.append(littleEndian: gtid.domain)
-            $0.append(GTIDEvent.transactional)
+            $0.append(GTIDEvent.transactionalFlag)
             $0.append(contentsOf: [UInt8](repeating: 0, count: 6))
         }
         add(.query) {

@@ -17,11 +17,11 @@ package struct EventHeader: Sendable, Equatable {
 
     /// The file is still being written, or its writer crashed. This flag occurs only in a format description and is excluded from its
     /// checksum.
-    package static let inUse: UInt16 = 0x0001
+    package static let inUseFlag: UInt16 = 0x0001
     /// The event was generated for the stream and occurs in no file.
-    package static let artificial: UInt16 = 0x0020
+    package static let artificialFlag: UInt16 = 0x0020
     /// A reader that does not know the event's type may skip it.
-    package static let ignorable: UInt16 = 0x0080
+    package static let ignorableFlag: UInt16 = 0x0080
 
     /// Parses the start of `bytes`. Returns nil if there are fewer than 19.
     package init?(_ bytes: UnsafeRawBufferPointer) {
@@ -40,7 +40,7 @@ package struct EventHeader: Sendable, Equatable {
         self.flags = flags
     }
 
-    package var isArtificial: Bool { flags & Self.artificial != 0 }
+    package var isArtificial: Bool { flags & Self.artificialFlag != 0 }
 
     /// Throws if the length is too small for a header and checksum, or exceeds `eventBytesMax`.
     package func checkLength() throws(BinlogError) {

@@ -69,7 +69,7 @@ package struct EventType: RawRepresentable, Hashable, Sendable {
     }
 
     /// Such an event never ends a standalone group.
-    var preparesNext: Bool {
+    var isContextForNextEvent: Bool {
         switch self {
         case .intvar, .rand, .userVar, .tableMap, .annotateRows, .beginLoadQuery, .appendBlock: true
         default: false

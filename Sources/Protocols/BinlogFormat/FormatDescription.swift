@@ -9,7 +9,7 @@ package struct FormatDescription: Sendable, Equatable {
 
     private static let versionOffset = EventHeader.byteCount
     private static let serverVersionRange = 21..<71
-    private static let createdRange = 71..<75
+    private static let creationTimeRange = 71..<75
     private static let headerLengthOffset = 75
     private static let flagsOffset = 17
 
@@ -25,29 +25,29 @@ package struct FormatDescription: Sendable, Equatable {
         else { throw .malformed(.formatDescription) }
         guard version == 4 else { throw .unsupportedVersion(version) }
         let bytes = [UInt8](event)
-        guard Self.notInUse(bytes).withUnsafeBytes({ verifyChecksum(event: $0, checksum) }) else { throw .badChecksum }
+        guard Self.clearingInUseFlag(bytes).withUnsafeBytes({ verifyChecksum(event: $0, checksum) }) else { throw .badChecksum }
         guard event[event.count - checksumBytes - 1] == 1 else { throw .checksumsOff }
         self.bytes = bytes
         serverVersion = String(decoding: event[Self.serverVersionRange].prefix { $0 != 0 }, as: UTF8.self)
     }
 
     /// The event with its in-use flag cleared, because replicas reject that flag. The checksum does not cover the flag.
-    package var served: [UInt8] { Self.notInUse(bytes) }
+    package var bytesForNewReplica: [UInt8] { Self.clearingInUseFlag(bytes) }
 
     /// Returns the event with the in-use flag and the creation time cleared.
     ///
     /// A creation time would make the replica assume that the server has restarted, and drop its replicated temporary tables.
-    package func resumed(_ checksum: Checksum) -> [UInt8] {
-        var event = served
-        event.replaceSubrange(Self.createdRange, with: repeatElement(0, count: Self.createdRange.count))
+    package func bytesForResumingReplica(_ checksum: Checksum) -> [UInt8] {
+        var event = bytesForNewReplica
+        event.replaceSubrange(Self.creationTimeRange, with: repeatElement(0, count: Self.creationTimeRange.count))
         event.removeLast(checksumBytes)
         event.append(littleEndian: event.withUnsafeBytes { checksum(0, $0) })
         return event
     }
 
-    private static func notInUse(_ bytes: [UInt8]) -> [UInt8] {
+    private static func clearingInUseFlag(_ bytes: [UInt8]) -> [UInt8] {
         var event = bytes
-        event[flagsOffset] &= ~UInt8(EventHeader.inUse)
+        event[flagsOffset] &= ~UInt8(EventHeader.inUseFlag)
         return event
     }
 }

@@ -8,13 +8,13 @@ package struct GTIDEvent: Sendable, Equatable {
     package let flags: UInt8
 
     /// The group has no COMMIT. It ends with the first event that does not merely supply context for the next.
-    package static let standalone: UInt8 = 0x01
-    package static let transactional: UInt8 = 0x04
-    package static let ddl: UInt8 = 0x20
+    package static let standaloneFlag: UInt8 = 0x01
+    package static let transactionalFlag: UInt8 = 0x04
+    package static let ddlFlag: UInt8 = 0x20
     /// The group ends with an XA PREPARE.
-    package static let preparedXA: UInt8 = 0x40
+    package static let preparedXAFlag: UInt8 = 0x40
     /// The group is an XA COMMIT or XA ROLLBACK.
-    package static let completedXA: UInt8 = 0x80
+    package static let completedXAFlag: UInt8 = 0x80
 
     /// Parses the event, of which `bytes` may be only a prefix. Throws `malformed` if the fields do not fit.
     package init(event bytes: UnsafeRawBufferPointer, header: EventHeader) throws(BinlogError) {
@@ -28,6 +28,6 @@ package struct GTIDEvent: Sendable, Equatable {
         self.flags = flags
     }
 
-    package var isStandalone: Bool { flags & Self.standalone != 0 }
-    package var isDDL: Bool { flags & Self.ddl != 0 }
+    package var isStandalone: Bool { flags & Self.standaloneFlag != 0 }
+    package var isDDL: Bool { flags & Self.ddlFlag != 0 }
 }

@@ -20,7 +20,7 @@ package enum EventStep: Equatable, Sendable {
 /// The caller must verify checksums.
 package struct GroupTracker: Sendable {
     /// The minimum prefix of a larger event that is needed to classify it.
-    package static let headBytesMin = 4096
+    package static let prefixBytesMin = 4096
 
     /// The group that has started but not yet ended.
     package private(set) var openGroup: GTID?
@@ -37,7 +37,7 @@ package struct GroupTracker: Sendable {
     /// Throws if the event is malformed, out of place or an incident. On `groupInterrupted` the open group is discarded, and the
     /// interrupting event is not processed.
     package mutating func received(_ event: UnsafeRawBufferPointer) throws(BinlogError) -> EventStep {
-        guard let header = EventHeader(event), event.count >= min(header.eventBytes, Self.headBytesMin), event.count <= header.eventBytes else {
+        guard let header = EventHeader(event), event.count >= min(header.eventBytes, Self.prefixBytesMin), event.count <= header.eventBytes else {
             throw .truncated
         }
         try header.checkLength()
@@ -48,7 +48,7 @@ package struct GroupTracker: Sendable {
         switch header.type {
         case .gtid:
             try expectBetweenGroups()
-            return try began(GTIDEvent(event: head, header: header))
+            return try beginGroup(GTIDEvent(event: head, header: header))
         case .formatDescription:
             try expectBetweenGroups()
             return .formatDescription
@@ -61,19 +61,19 @@ package struct GroupTracker: Sendable {
         case .incident:
             throw .incident
         default:
-            return try receivedMember(header, head: head)
+            return try receivedGroupEvent(header, head: head)
         }
     }
 
-    private mutating func began(_ event: GTIDEvent) -> EventStep {
+    private mutating func beginGroup(_ event: GTIDEvent) -> EventStep {
         openGroup = event.gtid
         openGroupIsStandalone = event.isStandalone
         return .groupBegan(event.gtid)
     }
 
-    private mutating func receivedMember(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> EventStep {
+    private mutating func receivedGroupEvent(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> EventStep {
         guard let gtid = openGroup else {
-            guard header.flags & EventHeader.ignorable != 0 else { throw .outsideGroup(header.type) }
+            guard header.flags & EventHeader.ignorableFlag != 0 else { throw .outsideGroup(header.type) }
             return .ignored(header.type)
         }
         guard try openGroupIsStandalone ? endsStandalone(header, head: head) : endsTransaction(header, head: head) else { return .groupContinued }
@@ -90,7 +90,7 @@ package struct GroupTracker: Sendable {
     }
 
     private func endsStandalone(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Bool {
-        guard header.type.carriesRows else { return !header.type.preparesNext }
+        guard header.type.carriesRows else { return !header.type.isContextForNextEvent }
         // The flags follow the six-byte table ID. Bit 0 marks the statement's last row event.
         guard let flags = head.littleEndian(at: EventHeader.byteCount + 6, as: UInt16.self) else { throw .malformed(header.type) }
         return flags & 1 != 0

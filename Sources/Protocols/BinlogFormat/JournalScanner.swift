@@ -21,11 +21,11 @@ package struct JournalSummary: Sendable, Equatable {
     /// The GTID state at the start of the file, or nil if the file has no GTID list.
     package var initialGTIDState: [GTID]?
     /// The first group that starts in the file, complete or not.
-    package var first: GTID?
+    package var firstGTID: GTID?
     /// The last complete group.
-    package var last: GTID?
+    package var lastGTID: GTID?
     /// One GTID for each run of consecutive transactions with the same server ID: the run's last complete one. The runs are in file order.
-    package var runs: [GTID] = []
+    package var lastGTIDPerServerRun: [GTID] = []
     /// The group that has started but not ended.
     package var openGroup: GTID?
     /// The length of the usable prefix, which ends after the last complete group or event between groups. A crash can leave a torn tail
@@ -38,16 +38,16 @@ package struct JournalSummary: Sendable, Equatable {
     private var lastOfCluster: GTID?
 
     /// The position in GTID domain 0 that the next transaction must follow. Nil until a transaction or the GTID list has been read.
-    fileprivate var before: Position? {
+    fileprivate var previousPosition: Position? {
         if let lastOfCluster { return Position(lastOfCluster) }
         return initialGTIDState.map { Position($0.filter { $0.domain == 0 }.max { $0.sequence < $1.sequence }) }
     }
 
-    fileprivate mutating func ended(_ gtid: GTID) {
-        last = gtid
+    fileprivate mutating func recordCompleteGroup(_ gtid: GTID) {
+        lastGTID = gtid
         if gtid.domain == 0 { lastOfCluster = gtid }
-        if runs.last?.server == gtid.server { runs.removeLast() }
-        runs.append(gtid)
+        if lastGTIDPerServerRun.last?.serverID == gtid.serverID { lastGTIDPerServerRun.removeLast() }
+        lastGTIDPerServerRun.append(gtid)
     }
 }
 
@@ -57,7 +57,7 @@ package struct JournalSummary: Sendable, Equatable {
 /// `JournalSummary.validBytes`. After a fault, `summary` describes the valid data before it.
 package struct JournalScanner: Sendable {
     /// The maximum buffered prefix of an event. Format descriptions and GTID lists must fit in it.
-    package static let headBytesMax = 64 << 10
+    package static let prefixBytesMax = 64 << 10
     private static let magic: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
 
     package private(set) var summary = JournalSummary()
@@ -68,8 +68,8 @@ package struct JournalScanner: Sendable {
     package private(set) var offset: UInt64 = 0
     /// The current event's header, once all 19 bytes have arrived.
     private var header: EventHeader?
-    private var head: [UInt8] = []
-    private var sum = EventChecksumVerifier(eventBytes: 0)
+    private var eventPrefix: [UInt8] = []
+    private var checksumVerifier = EventChecksumVerifier(eventBytes: 0)
 
     package init(checksum: @escaping Checksum) { self.checksum = checksum }
 
@@ -97,36 +97,36 @@ package struct JournalScanner: Sendable {
     }
 
     private mutating func consumeMagic(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
-        guard hold(&rest, upTo: Self.magic.count) else { return }
-        guard head == Self.magic else { throw .badMagic }
-        begin(at: UInt64(Self.magic.count))
+        guard fillPrefix(&rest, upTo: Self.magic.count) else { return }
+        guard eventPrefix == Self.magic else { throw .badMagic }
+        beginEvent(at: UInt64(Self.magic.count))
         summary.validBytes = offset
     }
 
     private mutating func consumeHeader(_ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
-        guard hold(&rest, upTo: EventHeader.byteCount), let header = head.withUnsafeBytes({ EventHeader($0) }) else { return }
+        guard fillPrefix(&rest, upTo: EventHeader.byteCount), let header = eventPrefix.withUnsafeBytes({ EventHeader($0) }) else { return }
         try header.checkLength()
         if summary.formatDescription == nil, header.type != .formatDescription { throw .noFormatDescription }
-        if [.formatDescription, .gtidList].contains(header.type), header.eventBytes > Self.headBytesMax { throw .tooLarge(bytes: header.eventBytes) }
-        sum = EventChecksumVerifier(eventBytes: header.eventBytes)
-        head.withUnsafeBytes { sum.take($0, checksum) }
+        if [.formatDescription, .gtidList].contains(header.type), header.eventBytes > Self.prefixBytesMax { throw .tooLarge(bytes: header.eventBytes) }
+        checksumVerifier = EventChecksumVerifier(eventBytes: header.eventBytes)
+        eventPrefix.withUnsafeBytes { checksumVerifier.update($0, checksum) }
         self.header = header
     }
 
     private mutating func consumeBody(_ header: EventHeader, _ rest: inout UnsafeRawBufferPointer) throws(BinlogError) {
-        let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(sum.left))
-        sum.take(piece, checksum)
-        head.append(contentsOf: piece.prefix(Self.headBytesMax - head.count))
+        let piece = UnsafeRawBufferPointer(rebasing: rest.prefix(checksumVerifier.remainingBytes))
+        checksumVerifier.update(piece, checksum)
+        eventPrefix.append(contentsOf: piece.prefix(Self.prefixBytesMax - eventPrefix.count))
         advance(&rest, by: piece.count)
-        if sum.left == 0 { try complete(header) }
+        if checksumVerifier.remainingBytes == 0 { try finishEvent(header) }
     }
 
     /// Buffers input until `eventPrefix` has `count` bytes. Returns true once it does.
-    private mutating func hold(_ rest: inout UnsafeRawBufferPointer, upTo count: Int) -> Bool {
-        let piece = rest.prefix(count - head.count)
-        head.append(contentsOf: piece)
+    private mutating func fillPrefix(_ rest: inout UnsafeRawBufferPointer, upTo count: Int) -> Bool {
+        let piece = rest.prefix(count - eventPrefix.count)
+        eventPrefix.append(contentsOf: piece)
         advance(&rest, by: piece.count)
-        return head.count == count
+        return eventPrefix.count == count
     }
 
     private mutating func advance(_ rest: inout UnsafeRawBufferPointer, by count: Int) {
@@ -134,53 +134,53 @@ package struct JournalScanner: Sendable {
         summary.scannedBytes += UInt64(count)
     }
 
-    private mutating func begin(at offset: UInt64) {
+    private mutating func beginEvent(at offset: UInt64) {
         self.offset = offset
         header = nil
-        head.removeAll(keepingCapacity: true)
+        eventPrefix.removeAll(keepingCapacity: true)
     }
 
-    private mutating func complete(_ header: EventHeader) throws(BinlogError) {
-        let step = try checked(header)
-        begin(at: offset + UInt64(header.eventBytes))
+    private mutating func finishEvent(_ header: EventHeader) throws(BinlogError) {
+        let step = try validateEvent(header)
+        beginEvent(at: offset + UInt64(header.eventBytes))
         summary.openGroup = tracker.openGroup
         if tracker.openGroup == nil { summary.validBytes = offset }
         switch step {
-        case .groupBegan(let gtid): summary.first = summary.first ?? gtid
-        case .groupEnded(let gtid): summary.ended(gtid)
+        case .groupBegan(let gtid): summary.firstGTID = summary.firstGTID ?? gtid
+        case .groupEnded(let gtid): summary.recordCompleteGroup(gtid)
         case .groupContinued, .formatDescription, .ignored: break
         }
     }
 
-    private mutating func checked(_ header: EventHeader) throws(BinlogError) -> EventStep {
+    private mutating func validateEvent(_ header: EventHeader) throws(BinlogError) -> EventStep {
         switch header.type {
         case .formatDescription:
             // This event's checksum excludes the in-use flag, so it is recomputed from the whole event.
-            let description = try withHead { event throws(BinlogError) in try FormatDescription(event: event, checksum: checksum) }
+            let description = try withEventPrefix { event throws(BinlogError) in try FormatDescription(event: event, checksum: checksum) }
             summary.formatDescription = summary.formatDescription ?? description
         case .startEncryption:
             throw .encrypted
         default:
-            guard sum.isRight else { throw .badChecksum }
+            guard checksumVerifier.isValid else { throw .badChecksum }
         }
-        if header.type == .gtidList, summary.first == nil, summary.initialGTIDState == nil {
-            summary.initialGTIDState = try withHead { event throws(BinlogError) in try GTIDList(event: event).gtids }
+        if header.type == .gtidList, summary.firstGTID == nil, summary.initialGTIDState == nil {
+            summary.initialGTIDState = try withEventPrefix { event throws(BinlogError) in try GTIDList(event: event).gtids }
         }
-        let step = try receivedByTracker(header)
-        if case .groupBegan(let gtid) = step, gtid.domain == 0, let before = summary.before, !before.isFollowed(by: gtid) {
+        let step = try passToGroupTracker(header)
+        if case .groupBegan(let gtid) = step, gtid.domain == 0, let before = summary.previousPosition, !before.isFollowed(by: gtid) {
             throw .gap(gtid, after: before)
         }
         return step
     }
 
-    private mutating func receivedByTracker(_ header: EventHeader) throws(BinlogError) -> EventStep {
+    private mutating func passToGroupTracker(_ header: EventHeader) throws(BinlogError) -> EventStep {
         var tracker = tracker
         defer { self.tracker = tracker }
-        return try withHead { head throws(BinlogError) in try tracker.received(header, head: head) }
+        return try withEventPrefix { head throws(BinlogError) in try tracker.received(header, head: head) }
     }
 
     /// Calls `eventPrefix.withUnsafeBytes` with a closure that throws a typed error.
-    private func withHead<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(BinlogError) -> Value {
-        try head.withUnsafeBytes { bytes in Result { () throws(BinlogError) in try body(bytes) } }.get()
+    private func withEventPrefix<Value>(_ body: (UnsafeRawBufferPointer) throws(BinlogError) -> Value) throws(BinlogError) -> Value {
+        try eventPrefix.withUnsafeBytes { bytes in Result { () throws(BinlogError) in try body(bytes) } }.get()
     }
 }

@@ -1,6 +1,6 @@
 /// Builds the header and checksum of an event that the node generates itself.
 enum SyntheticEvent {
-    static func event(
+    static func encode(
         _ type: EventType, timestamp: UInt32, flags: UInt16, serverID: UInt32, endPosition: UInt32, checksum: Checksum, fields: [UInt8]
     ) -> [UInt8] {
         var event: [UInt8] = []

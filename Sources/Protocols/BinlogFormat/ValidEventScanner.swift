@@ -11,13 +11,13 @@ package struct ValidEventScanner: Sendable {
     package init(checksum: @escaping Checksum) { self.checksum = checksum }
 
     /// Returns the offset of the first valid event that lies wholly within `bytes`, or nil. Only offsets below `places` are tried.
-    package func first(in bytes: UnsafeRawBufferPointer, places: Int) -> Int? {
-        (0..<min(places, bytes.count)).first { isValid(UnsafeRawBufferPointer(rebasing: bytes[$0...])) }
+    package func firstEventOffset(in bytes: UnsafeRawBufferPointer, places: Int) -> Int? {
+        (0..<min(places, bytes.count)).first { startsWithValidEvent(UnsafeRawBufferPointer(rebasing: bytes[$0...])) }
     }
 
-    private func isValid(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    private func startsWithValidEvent(_ bytes: UnsafeRawBufferPointer) -> Bool {
         // Check the type first, because that rejects most offsets.
-        guard bytes.count >= EventHeader.byteCount + checksumBytes, Self.isKnown(bytes[4]), let header = EventHeader(bytes) else { return false }
+        guard bytes.count >= EventHeader.byteCount + checksumBytes, Self.isKnownEventType(bytes[4]), let header = EventHeader(bytes) else { return false }
         guard (EventHeader.byteCount + checksumBytes...Self.eventBytesMax).contains(header.eventBytes), header.eventBytes <= bytes.count else {
             return false
         }
@@ -32,7 +32,7 @@ package struct ValidEventScanner: Sendable {
     }
 
     /// The types that MariaDB writes to a file.
-    private static func isKnown(_ type: UInt8) -> Bool {
+    private static func isKnownEventType(_ type: UInt8) -> Bool {
         switch type {
         case 2...5, 9, 13...19, 23...26, 30...32, 38, 160...171: true
         default: false

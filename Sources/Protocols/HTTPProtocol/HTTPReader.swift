@@ -12,62 +12,62 @@ package struct HTTPReader {
     package static let bodyBytesMax = 4 << 10
     private static let headersMax = 100
 
-    private var bytes: ArraySlice<UInt8> = []
+    private var unreadInput: ArraySlice<UInt8> = []
     /// The number of bytes already searched for the end of the header section.
-    private var searched = 0
-    private var begun: (request: HTTPRequest, bodyBytes: Int)?
+    private var searchedBytes = 0
+    private var requestAwaitingBody: (request: HTTPRequest, bodyBytes: Int)?
 
     package init() {}
 
     package mutating func append(_ new: some Sequence<UInt8>) {
-        if bytes.startIndex > 0 { bytes = Array(bytes)[...] }
-        bytes += new
+        if unreadInput.startIndex > 0 { unreadInput = Array(unreadInput)[...] }
+        unreadInput += new
     }
 
     /// Returns the next request, or nil if none is complete yet.
     package mutating func next() throws(HTTPParseError) -> HTTPRequest? {
-        if begun == nil, let head = try consumeHead() {
-            let request = try Self.request(head)
-            begun = (request, try Self.bodyBytes(request.headers))
+        if requestAwaitingBody == nil, let head = try consumeHead() {
+            let request = try Self.parseRequestHead(head)
+            requestAwaitingBody = (request, try Self.parseContentLength(request.headers))
         }
-        guard case (var request, let count)? = begun, bytes.count >= count else { return nil }
-        request.body = Array(bytes.prefix(count))
-        (bytes, begun) = (bytes.dropFirst(count), nil)
+        guard case (var request, let count)? = requestAwaitingBody, unreadInput.count >= count else { return nil }
+        request.body = Array(unreadInput.prefix(count))
+        (unreadInput, requestAwaitingBody) = (unreadInput.dropFirst(count), nil)
         return request
     }
 
     /// Consumes the request line and header lines up to the empty line. Returns nil if they are incomplete.
     private mutating func consumeHead() throws(HTTPParseError) -> [ArraySlice<UInt8>]? {
-        bytes = bytes.drop { $0 == .lineFeed || $0 == .carriageReturn }
-        let room = bytes.prefix(Self.headBytesMax)
-        if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.notHTTP }
-        for end in room.indices.dropFirst(searched) where room[end] == .lineFeed {
-            guard room[..<end].withoutReturn.last == .lineFeed else { continue }
-            (bytes, searched) = (bytes[(end + 1)...], 0)
-            return room[..<end].withoutReturn.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutReturn)
+        unreadInput = unreadInput.drop { $0 == .lineFeed || $0 == .carriageReturn }
+        let room = unreadInput.prefix(Self.headBytesMax)
+        if let first = room.first, !(0x41...0x5a).contains(first) { throw Self.notHTTPError }
+        for end in room.indices.dropFirst(searchedBytes) where room[end] == .lineFeed {
+            guard room[..<end].withoutTrailingCR.last == .lineFeed else { continue }
+            (unreadInput, searchedBytes) = (unreadInput[(end + 1)...], 0)
+            return room[..<end].withoutTrailingCR.split(separator: .lineFeed, maxSplits: Self.headersMax + 1).map(\.withoutTrailingCR)
         }
-        searched = room.count
-        guard searched < Self.headBytesMax else {
+        searchedBytes = room.count
+        guard searchedBytes < Self.headBytesMax else {
             throw HTTPParseError(.headTooLarge, "the request headers are longer than \(Self.headBytesMax) bytes")
         }
         return nil
     }
 
-    private static let notHTTP = HTTPParseError(.badRequest, "this port speaks HTTP, but the data is not an HTTP request")
+    private static let notHTTPError = HTTPParseError(.badRequest, "this port speaks HTTP, but the data is not an HTTP request")
 
-    private static func request(_ lines: [ArraySlice<UInt8>]) throws(HTTPParseError) -> HTTPRequest {
+    private static func parseRequestHead(_ lines: [ArraySlice<UInt8>]) throws(HTTPParseError) -> HTTPRequest {
         let words = lines[0].split(separator: 0x20, omittingEmptySubsequences: false)
         guard words.count == 3, words[0].isToken, words[2].starts(with: "HTTP/".utf8), lines[0].allSatisfy({ (0x20...0x7e).contains($0) })
-        else { throw notHTTP }
+        else { throw notHTTPError }
         let isOld = words[2].text == "HTTP/1.0"
         guard isOld || words[2].text == "HTTP/1.1" else { throw HTTPParseError(.versionNotSupported, "this port speaks HTTP/1.0 and HTTP/1.1") }
-        let headers = try headers(lines.dropFirst())
-        let (path, query) = try target(words[1])
+        let headers = try parseHeaders(lines.dropFirst())
+        let (path, query) = try parseTarget(words[1])
         let closes = isOld || headers["connection"]?.lowercased().contains("close") ?? false
-        return HTTPRequest(method: words[0].text, path: path, query: query, headers: headers, keepsConnection: !closes)
+        return HTTPRequest(method: words[0].text, path: path, query: query, headers: headers, isKeepAlive: !closes)
     }
 
-    private static func headers(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPParseError) -> [String: String] {
+    private static func parseHeaders(_ lines: ArraySlice<ArraySlice<UInt8>>) throws(HTTPParseError) -> [String: String] {
         guard lines.count <= headersMax else { throw HTTPParseError(.headTooLarge, "the request has more than \(headersMax) header lines") }
         var headers: [String: String] = [:]
         for line in lines {
@@ -82,7 +82,7 @@ package struct HTTPReader {
         return headers
     }
 
-    private static func bodyBytes(_ headers: [String: String]) throws(HTTPParseError) -> Int {
+    private static func parseContentLength(_ headers: [String: String]) throws(HTTPParseError) -> Int {
         guard headers["transfer-encoding"] == nil else {
             throw HTTPParseError(.lengthRequired, "Transfer-Encoding is not supported; send the body with Content-Length")
         }
@@ -96,19 +96,19 @@ package struct HTTPReader {
         return count
     }
 
-    private static func target(_ whole: ArraySlice<UInt8>) throws(HTTPParseError) -> (path: String, query: [String: String]) {
+    private static func parseTarget(_ whole: ArraySlice<UInt8>) throws(HTTPParseError) -> (path: String, query: [String: String]) {
         let scheme = ["http://", "https://"].first { whole.starts(with: $0.utf8) }
         let target = scheme.map { whole.dropFirst($0.utf8.count).drop { !"/?".utf8.contains($0) } } ?? whole
         let path = target.prefix { $0 != UInt8(ascii: "?") }
         var query: [String: String] = [:]
         for pair in target[path.endIndex...].dropFirst().split(separator: UInt8(ascii: "&")) {
             let name = pair.prefix { $0 != UInt8(ascii: "=") }
-            query[try decoded(name)] = try decoded(pair[name.endIndex...].dropFirst())
+            query[try percentDecoded(name)] = try percentDecoded(pair[name.endIndex...].dropFirst())
         }
         return (path.isEmpty ? "/" : path.text, query)
     }
 
-    private static func decoded(_ text: ArraySlice<UInt8>) throws(HTTPParseError) -> String {
+    private static func percentDecoded(_ text: ArraySlice<UInt8>) throws(HTTPParseError) -> String {
         var (rest, bytes) = (text, ArraySlice<UInt8>())
         while var byte = rest.popFirst() {
             if byte == UInt8(ascii: "%") {
@@ -130,6 +130,6 @@ extension UInt8 {
 
 extension ArraySlice<UInt8> {
     fileprivate var text: String { String(decoding: self, as: UTF8.self) }
-    fileprivate var withoutReturn: Self { last == .carriageReturn ? dropLast() : self }
+    fileprivate var withoutTrailingCR: Self { last == .carriageReturn ? dropLast() : self }
     fileprivate var isToken: Bool { !isEmpty && allSatisfy { (0x21...0x7e).contains($0) && !#""(),/:;<=>?@[\]{}"#.utf8.contains($0) } }
 }

@@ -7,7 +7,7 @@ package struct HTTPRequest: Equatable, Sendable {
     /// The headers by lowercase name. The values of a repeated header are joined with commas.
     package let headers: [String: String]
     /// Whether the connection stays open for another request.
-    package let keepsConnection: Bool
+    package let isKeepAlive: Bool
     package internal(set) var body: [UInt8] = []
 
     /// The Basic authentication credentials, or nil if they are missing or malformed. Source: RFC 7617.
@@ -26,7 +26,7 @@ package struct HTTPRequest: Equatable, Sendable {
     }
 
     /// Whether the Host header is absent, `localhost` or an IP address, none of which DNS rebinding can redirect.
-    package var hasAddressAsHost: Bool {
+    package var isSafeFromDNSRebinding: Bool {
         guard let host = headers["host"]?.prefix(while: { $0 != ":" }) else { return true }
         return host == "localhost" || host.hasPrefix("[") || host.utf8.allSatisfy { "0123456789.".utf8.contains($0) }
     }

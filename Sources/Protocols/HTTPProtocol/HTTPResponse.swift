@@ -27,7 +27,7 @@ package struct HTTPResponse: Sendable {
     }
 
     /// Returns the response with an added header. `value` must not contain client input.
-    package func with(_ name: String, _ value: String) -> HTTPResponse {
+    package func addingHeader(_ name: String, _ value: String) -> HTTPResponse {
         var response = self
         response.headers.append("\(name): \(value)")
         return response

@@ -23,13 +23,13 @@ package struct BinlogDump: Sendable {
     /// The largest payload of a dump: the largest event plus its prefix. Pass it to the connection's `PacketReader`.
     package static let payloadBytesMax = (1 << 30) + 3
     private static let semiSyncMagic: UInt8 = 0xef
-    private static let annotations: UInt16 = 0x02
+    private static let sendAnnotateRowsFlag: UInt16 = 0x02
 
-    private enum State { case idle, registering, dumping, over }
+    private enum State { case idle, registering, dumping, ended }
 
     private let serverID: UInt32
     private let hostname: String
-    private let semiSync: Bool
+    private let usesSemiSync: Bool
     private var state = State.idle
 
     /// - Parameters:
@@ -39,7 +39,7 @@ package struct BinlogDump: Sendable {
     package init(serverID: UInt32, hostname: String, semiSync: Bool) {
         self.serverID = serverID
         self.hostname = hostname
-        self.semiSync = semiSync
+        self.usesSemiSync = semiSync
     }
 
     /// Returns the statements that prepare a connection for the dump, to be run in order.
@@ -79,8 +79,8 @@ package struct BinlogDump: Sendable {
     package mutating func received(_ payload: UnsafeRawBufferPointer) -> Action {
         switch state {
         case .idle: preconditionFailure("started() comes first")
-        case .over: return .ended
-        case .registering: return receivedReply(payload)
+        case .ended: return .ended
+        case .registering: return receivedRegisterReply(payload)
         case .dumping: return receivedEvent(payload)
         }
     }
@@ -93,25 +93,25 @@ package struct BinlogDump: Sendable {
         return PacketWriter.framed(payload, sequence: 0)
     }
 
-    private mutating func receivedReply(_ payload: UnsafeRawBufferPointer) -> Action {
-        guard OKPacket(payload: payload) != nil else { return over(payload) }
+    private mutating func receivedRegisterReply(_ payload: UnsafeRawBufferPointer) -> Action {
+        guard OKPacket(payload: payload) != nil else { return endDump(payload) }
         state = .dumping
         var request: [UInt8] = [0x12]
         request.append(littleEndian: UInt32(4))
-        request.append(littleEndian: Self.annotations)
+        request.append(littleEndian: Self.sendAnnotateRowsFlag)
         request.append(littleEndian: serverID)
         return .send(PacketWriter.framed(request, sequence: 0))
     }
 
     private mutating func receivedEvent(_ payload: UnsafeRawBufferPointer) -> Action {
-        guard payload.first == 0 else { return over(payload) }
-        guard semiSync else { return .event(1..<payload.count, wantsAck: false) }
-        guard payload.count >= 3, payload[1] == Self.semiSyncMagic else { return over(payload) }
+        guard payload.first == 0 else { return endDump(payload) }
+        guard usesSemiSync else { return .event(1..<payload.count, wantsAck: false) }
+        guard payload.count >= 3, payload[1] == Self.semiSyncMagic else { return endDump(payload) }
         return .event(3..<payload.count, wantsAck: payload[2] & 1 != 0)
     }
 
-    private mutating func over(_ payload: UnsafeRawBufferPointer) -> Action {
-        state = .over
+    private mutating func endDump(_ payload: UnsafeRawBufferPointer) -> Action {
+        state = .ended
         if let error = ERRPacket(payload: payload) { return .failed(error) }
         return EOFPacket.matches(payload) ? .ended : .disconnect
     }

@@ -34,7 +34,7 @@ package enum ClientCommand: Equatable, Sendable {
 
     package struct ChangeUser: Equatable, Sendable {
         package var user: [UInt8] = []
-        package var auth: [UInt8] = []
+        package var authResponse: [UInt8] = []
         package var database: [UInt8]?
         package var collation: UInt8?
         package var plugin: [UInt8]?
@@ -58,20 +58,20 @@ package enum ClientCommand: Equatable, Sendable {
         var reader = body
         switch code {
         case 0x01: return .quit
-        case 0x02: return .enterDatabase([UInt8](reader.rest))
-        case 0x03: return .query([UInt8](reader.rest))
-        case 0x04: return .listFields(table: [UInt8](try reader.nulTerminated()), pattern: [UInt8](reader.rest.prefix { $0 != 0 }))
+        case 0x02: return .enterDatabase([UInt8](reader.unreadBytes))
+        case 0x03: return .query([UInt8](reader.unreadBytes))
+        case 0x04: return .listFields(table: [UInt8](try reader.nulTerminated()), pattern: [UInt8](reader.unreadBytes.prefix { $0 != 0 }))
         case 0x07: return .refresh(try reader.integer(UInt8.self))
         case 0x09: return .statistics
         case 0x0a: return .listProcesses
         case 0x0c: return .kill(try reader.integer(UInt32.self))
         case 0x0e: return .ping
         case 0x11: return .changeUser(try ChangeUser(&reader, capabilities))
-        case 0x12: return .dumpBinlog([code] + reader.rest)
-        case 0x15: return .registerReplica([code] + reader.rest, serverID: try reader.integer(UInt32.self))
-        case 0x16: return .prepare([UInt8](reader.rest))
-        case 0x17: return .execute(try reader.integer(UInt32.self), [UInt8](reader.rest))
-        case 0x18: return .sendLongData(try reader.integer(UInt32.self), parameter: try reader.integer(UInt16.self), [UInt8](reader.rest))
+        case 0x12: return .dumpBinlog([code] + reader.unreadBytes)
+        case 0x15: return .registerReplica([code] + reader.unreadBytes, serverID: try reader.integer(UInt32.self))
+        case 0x16: return .prepare([UInt8](reader.unreadBytes))
+        case 0x17: return .execute(try reader.integer(UInt32.self), [UInt8](reader.unreadBytes))
+        case 0x18: return .sendLongData(try reader.integer(UInt32.self), parameter: try reader.integer(UInt16.self), [UInt8](reader.unreadBytes))
         case 0x19: return .closeStatement(try reader.integer(UInt32.self))
         case 0x1a: return .resetStatement(try reader.integer(UInt32.self))
         case 0x1b:
@@ -82,7 +82,7 @@ package enum ClientCommand: Equatable, Sendable {
             }
         case 0x1c: return .fetch(try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))
         case 0x1f: return .resetConnection
-        case 0xfa: return .executeBulk(try reader.integer(UInt32.self), [UInt8](reader.rest))
+        case 0xfa: return .executeBulk(try reader.integer(UInt32.self), [UInt8](reader.unreadBytes))
         default: return nil
         }
     }
@@ -91,13 +91,13 @@ package enum ClientCommand: Equatable, Sendable {
 extension ClientCommand.ChangeUser {
     fileprivate init(_ reader: inout PayloadReader, _ capabilities: Capabilities) throws(TruncatedPayloadError) {
         user = [UInt8](try reader.nulTerminated())
-        auth = [UInt8](capabilities.contains(.secureConnection) ? try reader.shortString() : try reader.nulTerminated())
+        authResponse = [UInt8](capabilities.contains(.secureConnection) ? try reader.shortString() : try reader.nulTerminated())
         let name = [UInt8](try reader.nulTerminated())
         database = name.isEmpty ? nil : name
-        guard !reader.rest.isEmpty else { return }
+        guard !reader.unreadBytes.isEmpty else { return }
         collation = UInt8(truncatingIfNeeded: try reader.integer(UInt16.self))
-        guard capabilities.contains(.pluginAuth), !reader.rest.isEmpty else { return }
+        guard capabilities.contains(.pluginAuth), !reader.unreadBytes.isEmpty else { return }
         plugin = [UInt8](try reader.nulTerminated())
-        if capabilities.contains(.connectAttributes), !reader.rest.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
+        if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
     }
 }

@@ -12,7 +12,7 @@ package struct DumpFilter: Sendable {
         case drop
     }
 
-    private enum Kind {
+    private enum EventTypeCode {
         static let tableMap: UInt8 = 19
         static let rows: Set<UInt8> = [23, 24, 25, 30, 31, 32, 166, 167, 168, 169, 170, 171]
         static let annotation: UInt8 = 160
@@ -20,7 +20,7 @@ package struct DumpFilter: Sendable {
     }
 
     /// The length of the status byte that precedes each event, plus the event header.
-    private static let headBytes = 1 + 19
+    private static let eventBodyOffset = 1 + 19
     private static let internalDatabase = Array("ddbnode".utf8)
 
     private var internalTableIDs: Set<UInt64> = []
@@ -28,35 +28,35 @@ package struct DumpFilter: Sendable {
     package init() {}
 
     /// Decides whether to send a packet. `payload` must include at least the first 100 bytes of a longer packet.
-    package mutating func judge(_ payload: UnsafeRawBufferPointer) -> Verdict {
-        guard payload.count > Self.headBytes + 8, payload[0] == 0 else { return .send }
+    package mutating func verdict(_ payload: UnsafeRawBufferPointer) -> Verdict {
+        guard payload.count > Self.eventBodyOffset + 8, payload[0] == 0 else { return .send }
         switch payload[5] {
-        case Kind.annotation: return .hold
-        case Kind.tableMap:
-            let name = payload.dropFirst(Self.headBytes + 9).prefix(Int(payload[Self.headBytes + 8]))
-            let table = Self.table(payload)
+        case EventTypeCode.annotation: return .hold
+        case EventTypeCode.tableMap:
+            let name = payload.dropFirst(Self.eventBodyOffset + 9).prefix(Int(payload[Self.eventBodyOffset + 8]))
+            let table = Self.tableID(payload)
             guard name.elementsEqual(Self.internalDatabase) else {
                 internalTableIDs.remove(table)
                 return .send
             }
             internalTableIDs.insert(table)
             return .drop
-        case let kind where Kind.rows.contains(kind): return internalTableIDs.contains(Self.table(payload)) ? .drop : .send
+        case let kind where EventTypeCode.rows.contains(kind): return internalTableIDs.contains(Self.tableID(payload)) ? .drop : .send
         default: return .send
         }
     }
 
     /// Reads the six-byte table ID.
-    private static func table(_ payload: UnsafeRawBufferPointer) -> UInt64 {
-        UInt64(littleEndian: payload.loadUnaligned(fromByteOffset: headBytes, as: UInt64.self)) & 0xffff_ffff_ffff
+    private static func tableID(_ payload: UnsafeRawBufferPointer) -> UInt64 {
+        UInt64(littleEndian: payload.loadUnaligned(fromByteOffset: eventBodyOffset, as: UInt64.self)) & 0xffff_ffff_ffff
     }
 
     /// Returns the GTID if the event starts a transaction, and nil otherwise.
-    package static func transaction(in payload: UnsafeRawBufferPointer) -> GTID? {
-        guard payload.count > headBytes + 12, payload[0] == 0, payload[5] == Kind.gtid else { return nil }
+    package static func startingGTID(in payload: UnsafeRawBufferPointer) -> GTID? {
+        guard payload.count > eventBodyOffset + 12, payload[0] == 0, payload[5] == EventTypeCode.gtid else { return nil }
         func number<Value: FixedWidthInteger & BitwiseCopyable>(at offset: Int) -> Value {
             Value(littleEndian: payload.loadUnaligned(fromByteOffset: offset, as: Value.self))
         }
-        return GTID(domain: number(at: headBytes + 8), server: number(at: 6), sequence: number(at: headBytes))
+        return GTID(domain: number(at: eventBodyOffset + 8), server: number(at: 6), sequence: number(at: eventBodyOffset))
     }
 }

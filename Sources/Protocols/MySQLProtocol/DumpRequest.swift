@@ -7,7 +7,7 @@ package struct DumpRequest: Sendable, Equatable {
     /// The replica's last transaction in domain 0.
     package let position: Position
     /// The replica's last transaction in every domain, exactly as it was sent.
-    package let connectState: String
+    package let slaveConnectState: String
     /// The idle time after which a heartbeat is due; 0 disables heartbeats.
     package let heartbeatPeriodNanoseconds: UInt64
     /// Whether the replica rejects gaps in the GTID sequence.
@@ -18,7 +18,7 @@ package struct DumpRequest: Sendable, Equatable {
     package let replicaServerID: UInt32
     package let flags: UInt16
     /// The sequence number of the stream's first packet.
-    package let nextSequence: UInt8
+    package let firstPacketSequence: UInt8
 
     /// Whether to send an EOF packet at the end of the log instead of waiting.
     package var isNonBlocking: Bool { flags & 0x01 != 0 }
@@ -26,38 +26,38 @@ package struct DumpRequest: Sendable, Equatable {
     package var wantsAnnotations: Bool { flags & 0x02 != 0 }
 
     /// The lowest `@mariadb_slave_capability` that supports GTIDs.
-    private static let gtidCapability = 4
+    private static let gtidCapabilityLevel = 4
 
     /// Throws the error to send to the replica if the request cannot be served.
     init(flags: UInt16, replicaServerID: UInt32, nextSequence: UInt8, variables: [String: String?]) throws(ERRPacket) {
         func number<Value: FixedWidthInteger>(_ name: String, _ type: Value.Type) -> Value { (variables[name] ?? nil).flatMap { Value($0) } ?? 0 }
-        guard number("mariadb_slave_capability", Int.self) >= Self.gtidCapability else {
-            throw .fatal("the replica does not understand GTIDs: use MariaDB 10.0 or later")
+        guard number("mariadb_slave_capability", Int.self) >= Self.gtidCapabilityLevel else {
+            throw .fatalDumpError("the replica does not understand GTIDs: use MariaDB 10.0 or later")
         }
         guard (variables["master_binlog_checksum"] ?? nil)?.uppercased() == "CRC32" else {
-            throw .fatal("the replica does not understand event checksums: it must set @master_binlog_checksum")
+            throw .fatalDumpError("the replica does not understand event checksums: it must set @master_binlog_checksum")
         }
         guard let connectState = variables["slave_connect_state"] ?? nil else {
-            throw .fatal("the start position must be a GTID: use CHANGE MASTER TO master_use_gtid=slave_pos")
+            throw .fatalDumpError("the start position must be a GTID: use CHANGE MASTER TO master_use_gtid=slave_pos")
         }
         guard let position = Position(list: connectState) else {
-            throw .fatal("@slave_connect_state is not a valid GTID list: \(connectState.prefix(80))")
+            throw .fatalDumpError("@slave_connect_state is not a valid GTID list: \(connectState.prefix(80))")
         }
         guard variables["slave_until_gtid"] == nil else {
-            throw .fatal("START SLAVE UNTIL is not supported: use START SLAVE")
+            throw .fatalDumpError("START SLAVE UNTIL is not supported: use START SLAVE")
         }
         self.position = position
-        self.connectState = connectState
+        self.slaveConnectState = connectState
         heartbeatPeriodNanoseconds = number("master_heartbeat_period", UInt64.self)
         strictMode = number("slave_gtid_strict_mode", Int.self) != 0
         semiSync = number("rpl_semi_sync_slave", Int.self) != 0
         self.replicaServerID = replicaServerID
         self.flags = flags
-        self.nextSequence = nextSequence
+        self.firstPacketSequence = nextSequence
     }
 }
 
 extension ERRPacket: Error {
     /// Returns the error that makes a replica stop without retrying.
-    package static func fatal(_ message: String) -> ERRPacket { ERRPacket(code: 1236, state: "HY000", message: message) }
+    package static func fatalDumpError(_ message: String) -> ERRPacket { ERRPacket(code: 1236, state: "HY000", message: message) }
 }

@@ -4,7 +4,7 @@ package import ClusterModel
 ///
 /// Source: https://mariadb.com/kb/en/connection/#initial-handshake-packet
 package struct Greeting: Sendable {
-    package static let plugin = "mysql_native_password"
+    package static let authPluginName = "mysql_native_password"
     package static let saltBytes = 20
 
     /// The version string as sent to clients, including any prefix that they expect.
@@ -38,7 +38,7 @@ package struct Greeting: Sendable {
         bytes.append(contentsOf: repeatElement(0, count: 6))
         bytes.append(littleEndian: capabilities.contains(.longPassword) ? 0 : UInt32(truncatingIfNeeded: capabilities.rawValue >> 32))
         bytes.append(nulTerminated: salt[8...])
-        bytes.append(nulTerminated: Self.plugin.utf8)
+        bytes.append(nulTerminated: Self.authPluginName.utf8)
         return bytes
     }
 }
@@ -56,7 +56,7 @@ package struct AuthSwitch: Sendable, Equatable {
     package init?(payload: UnsafeRawBufferPointer) {
         var reader = PayloadReader(payload)
         guard (try? reader.integer(UInt8.self)) == 0xfe, let plugin = try? reader.nulTerminated() else { return nil }
-        self.init(plugin: String(decoding: plugin, as: UTF8.self), data: [UInt8](reader.rest))
+        self.init(plugin: String(decoding: plugin, as: UTF8.self), data: [UInt8](reader.unreadBytes))
     }
 
     package var payload: [UInt8] {
@@ -73,7 +73,7 @@ package struct HandshakeResponse: Sendable, Equatable {
     package var capabilities: Capabilities
     package var collation: UInt8 = 33
     package var user: [UInt8]
-    package var auth: [UInt8] = []
+    package var authResponse: [UInt8] = []
     /// The initial database, if the client named one.
     package var database: [UInt8]?
     /// The plugin that produced `auth`, if the client named one.
@@ -96,24 +96,24 @@ package struct HandshakeResponse: Sendable, Equatable {
         let high = try reader.integer(UInt32.self)
         let isMariaDB = low & UInt32(Capabilities.longPassword.rawValue) == 0
         capabilities = Capabilities(rawValue: UInt64(low) | (isMariaDB ? UInt64(high) << 32 : 0))
-        guard !reader.rest.isEmpty || !capabilities.contains(.tls) else {
+        guard !reader.unreadBytes.isEmpty || !capabilities.contains(.tls) else {
             (user, isSSLRequest) = ([], true)
             return
         }
         user = [UInt8](try reader.nulTerminated())
         if capabilities.contains(.lengthEncodedAuth) {
-            auth = [UInt8](try reader.lengthEncodedString())
+            authResponse = [UInt8](try reader.lengthEncodedString())
         } else if capabilities.contains(.secureConnection) {
-            auth = [UInt8](try reader.shortString())
+            authResponse = [UInt8](try reader.shortString())
         } else {
-            auth = [UInt8](try reader.nulTerminated())
+            authResponse = [UInt8](try reader.nulTerminated())
         }
         if capabilities.contains(.connectWithDatabase) {
             let name = [UInt8](try reader.nulTerminated())
             database = name.isEmpty ? nil : name
         }
         plugin = capabilities.contains(.pluginAuth) ? [UInt8](try reader.nulTerminated()) : nil
-        if capabilities.contains(.connectAttributes), !reader.rest.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
+        if capabilities.contains(.connectAttributes), !reader.unreadBytes.isEmpty { attributes = [UInt8](try reader.lengthEncodedString()) }
     }
 
     /// The SSLRequest payload, which is sent in plaintext before the full response is sent over TLS.
@@ -131,10 +131,10 @@ package struct HandshakeResponse: Sendable, Equatable {
         var bytes = sslRequestPayload
         bytes.append(nulTerminated: user)
         if capabilities.contains(.lengthEncodedAuth) {
-            bytes.append(lengthEncoded: auth)
+            bytes.append(lengthEncoded: authResponse)
         } else {
-            bytes.append(UInt8(truncatingIfNeeded: auth.count))
-            bytes.append(contentsOf: auth)
+            bytes.append(UInt8(truncatingIfNeeded: authResponse.count))
+            bytes.append(contentsOf: authResponse)
         }
         if capabilities.contains(.connectWithDatabase) { bytes.append(nulTerminated: database ?? []) }
         if capabilities.contains(.pluginAuth) { bytes.append(nulTerminated: plugin ?? []) }

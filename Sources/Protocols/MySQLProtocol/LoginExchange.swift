@@ -32,9 +32,9 @@ package struct LoginExchange: Sendable {
     package enum Action: Sendable, Equatable {
         case send([UInt8])
         /// Send the first packet in plaintext, perform the TLS handshake, then send the second.
-        case sendSecurely([UInt8], [UInt8])
+        case upgradeToTLS([UInt8], [UInt8])
         /// The server sent an `AuthSwitch` request or more plugin data. Respond with `frameAuthResponse`.
-        case ask([UInt8])
+        case authChallenge([UInt8])
         case accepted(ServerStatus)
         case refused(ERRPacket)
         case unintelligible
@@ -54,14 +54,14 @@ package struct LoginExchange: Sendable {
         self.sequence = sequence &+ 1
         switch payload.first {
         case 0xff?: return ERRPacket(payload: payload).map { .refused($0) } ?? .unintelligible
-        case _? where greeting == nil: return greeted(payload)
+        case _? where greeting == nil: return receivedGreeting(payload)
         case 0x00?: return OKPacket(payload: payload).map { .accepted(ServerStatus(rawValue: $0.status)) } ?? .unintelligible
-        case _?: return .ask([UInt8](payload))
+        case _?: return .authChallenge([UInt8](payload))
         case nil: return .unintelligible
         }
     }
 
-    private mutating func greeted(_ payload: UnsafeRawBufferPointer) -> Action {
+    private mutating func receivedGreeting(_ payload: UnsafeRawBufferPointer) -> Action {
         guard let greeting = try? ServerGreeting(payload: payload) else { return .unintelligible }
         self.greeting = greeting
         var response = response
@@ -69,8 +69,8 @@ package struct LoginExchange: Sendable {
         guard response.capabilities.contains(.tls) else { return .send(PacketWriter.framed(response.payload, sequence: sequence)) }
         let wish = PacketWriter.framed(response.sslRequestPayload, sequence: sequence)
         sequence &+= 1
-        return .sendSecurely(wish, PacketWriter.framed(response.payload, sequence: sequence))
+        return .upgradeToTLS(wish, PacketWriter.framed(response.payload, sequence: sequence))
     }
 
-    package mutating func answer(_ payload: [UInt8]) -> [UInt8] { PacketWriter.framed(payload, sequence: sequence) }
+    package mutating func frameAuthResponse(_ payload: [UInt8]) -> [UInt8] { PacketWriter.framed(payload, sequence: sequence) }
 }

@@ -3,7 +3,7 @@ package struct LoginOptions: Hashable, Sendable {
     /// Statements report the rows matched instead of the rows changed (CLIENT_FOUND_ROWS).
     package var countsFoundRows = false
     /// Whether the client can send files for LOAD DATA LOCAL.
-    package var sendsFiles = false
+    package var allowsLocalInfile = false
     /// Spaces are allowed between a function name and its parenthesis (CLIENT_IGNORE_SPACE).
     package var ignoresSpace = false
     /// The initial collation, which also implies the character set. Nil for utf8mb4's default collation.
@@ -12,16 +12,16 @@ package struct LoginOptions: Hashable, Sendable {
     package var sqlMode: String?
 
     package init(countsFoundRows: Bool = false, sendsFiles: Bool = false, collation: String? = nil) {
-        (self.countsFoundRows, self.sendsFiles, self.collation) = (countsFoundRows, sendsFiles, collation)
+        (self.countsFoundRows, self.allowsLocalInfile, self.collation) = (countsFoundRows, sendsFiles, collation)
     }
 
-    package var isAllDefaults: Bool { !countsFoundRows && !sendsFiles && collation == nil && sqlMode == nil && !ignoresSpace }
+    package var isAllDefaults: Bool { !countsFoundRows && !allowsLocalInfile && collation == nil && sqlMode == nil && !ignoresSpace }
 
     /// The character set of the collation, such as `latin1` for `latin1_swedish_ci`.
     package var charset: String? { collation.map { String($0.prefix { $0 != "_" }) } }
 
     /// The statements that apply these options to a new connection.
-    package var setup: [String] {
+    package var setupStatements: [String] {
         let names = collation.map { "SET NAMES \(charset ?? "") COLLATE \($0)" }
         return [
             names, sqlMode.map { "SET SESSION sql_mode='\($0)'" }, ignoresSpace ? "SET SESSION sql_mode=CONCAT(@@sql_mode,',IGNORE_SPACE')" : nil,

@@ -44,35 +44,35 @@ package struct PacketReader: Sendable {
     package var payloadBytesMax: Int
     private var buffer: [UInt8] = []
     /// The offset of the next packet in `buffer`.
-    private var start = 0
+    private var readOffset = 0
     /// The bytes received so far of a multi-packet payload.
-    private var gathered: [UInt8] = []
-    private var isGathering = false
-    private var partial: PartialPayload?
+    private var multiPacketPayload: [UInt8] = []
+    private var isReassembling = false
+    private var chunkedPayload: PartialPayload?
 
     private struct PartialPayload {
         /// The length of the current packet, and the number of its bytes not yet delivered.
         var packetBytes, left: Int
         /// The payload's length up to the end of the current packet.
         var bytes: Int
-        var continues: Bool { packetBytes == Packet.payloadBytesMax }
+        var continuesInNextPacket: Bool { packetBytes == Packet.payloadBytesMax }
     }
 
     /// `payloadBytesMax` limits the size of a reassembled payload.
     package init(payloadBytesMax: Int) { self.payloadBytesMax = payloadBytesMax }
 
     /// The allocated buffer capacity in bytes, whether in use or free.
-    package var heldBytes: Int { buffer.capacity + gathered.capacity }
+    package var allocatedBytes: Int { buffer.capacity + multiPacketPayload.capacity }
 
     /// Removes and returns the bytes that were received but not yet delivered.
     package mutating func drainRemainingBytes() -> [UInt8] {
-        defer { (buffer, start) = ([], 0) }
-        return Array(buffer[start...])
+        defer { (buffer, readOffset) = ([], 0) }
+        return Array(buffer[readOffset...])
     }
 
     /// Appends bytes received from the connection.
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
-        reclaim()
+        discardConsumedBytes()
         buffer.append(contentsOf: bytes)
     }
 
@@ -81,69 +81,69 @@ package struct PacketReader: Sendable {
     /// The bytes are valid only during the call, which must not access the reader. Throws as soon as a packet header exceeds the limit.
     package mutating func next<Value>(_ body: (_ payload: UnsafeRawBufferPointer, _ sequence: UInt8) -> Value) throws(PacketError) -> Value? {
         while let header = try nextHeader() {
-            guard header.bytes == Packet.payloadBytesMax || isGathering else {
-                defer { start = header.end }
+            guard header.bytes == Packet.payloadBytesMax || isReassembling else {
+                defer { readOffset = header.end }
                 return buffer.withUnsafeBytes { body(UnsafeRawBufferPointer(rebasing: $0[header.payload]), header.sequence) }
             }
-            gathered.append(contentsOf: buffer[header.payload])
-            start = header.end
-            isGathering = header.bytes == Packet.payloadBytesMax
-            if !isGathering {
-                defer { gathered = [] }
-                return gathered.withUnsafeBytes { body($0, header.sequence) }
+            multiPacketPayload.append(contentsOf: buffer[header.payload])
+            readOffset = header.end
+            isReassembling = header.bytes == Packet.payloadBytesMax
+            if !isReassembling {
+                defer { multiPacketPayload = [] }
+                return multiPacketPayload.withUnsafeBytes { body($0, header.sequence) }
             }
-            reclaim()
+            discardConsumedBytes()
         }
         return nil
     }
 
     /// Like `next`, but delivers a payload larger than `wholeBytesMax` in chunks as it arrives. The first chunk has at least that size.
-    package mutating func nextPiece<Value>(wholeBytesMax: Int, _ body: (PayloadChunk) -> Value) throws(PacketError) -> Value? {
-        if var payload = partial {
+    package mutating func nextChunk<Value>(wholeBytesMax: Int, _ body: (PayloadChunk) -> Value) throws(PacketError) -> Value? {
+        if var payload = chunkedPayload {
             if payload.left == 0 {
-                guard let (count, _) = try nextLength(after: payload.bytes) else { return nil }
-                start += Packet.headerBytes
+                guard let (count, _) = try peekLengthAndSequence(after: payload.bytes) else { return nil }
+                readOffset += Packet.headerBytes
                 payload = PartialPayload(packetBytes: count, left: count, bytes: payload.bytes + count)
-                partial = payload
+                chunkedPayload = payload
             }
             return deliverChunk(payload, isFirst: false, body)
         }
-        guard let (count, _) = try nextLength(after: 0) else { return nil }
+        guard let (count, _) = try peekLengthAndSequence(after: 0) else { return nil }
         guard count > wholeBytesMax else {
             return try next { payload, _ in body(PayloadChunk(bytes: payload, packetBytes: payload.count, isFirst: true, isLast: true)) }
         }
-        guard buffer.count - start - Packet.headerBytes >= wholeBytesMax else { return nil }
-        start += Packet.headerBytes
+        guard buffer.count - readOffset - Packet.headerBytes >= wholeBytesMax else { return nil }
+        readOffset += Packet.headerBytes
         return deliverChunk(PartialPayload(packetBytes: count, left: count, bytes: count), isFirst: true, body)
     }
 
     /// A non-generic `nextChunk` for the per-row path, because generic code is not specialized across modules. Returns false if no chunk is
     /// ready.
     package mutating func deliverNextChunk(wholeBytesMax: Int, _ body: (PayloadChunk) -> Void) throws(PacketError) -> Bool {
-        try nextPiece(wholeBytesMax: wholeBytesMax, body) != nil
+        try nextChunk(wholeBytesMax: wholeBytesMax, body) != nil
     }
 
     /// Delivers the buffered part of the current packet.
     private mutating func deliverChunk<Value>(_ payload: PartialPayload, isFirst: Bool, _ body: (PayloadChunk) -> Value) -> Value? {
-        let piece = buffer[start...].prefix(payload.left)
+        let piece = buffer[readOffset...].prefix(payload.left)
         guard !piece.isEmpty || payload.left == 0 else { return nil }
         let begins = payload.left == payload.packetBytes
         var payload = payload
-        start += piece.count
+        readOffset += piece.count
         payload.left -= piece.count
-        let isLast = payload.left == 0 && !payload.continues
-        partial = isLast ? nil : payload
+        let isLast = payload.left == 0 && !payload.continuesInNextPacket
+        chunkedPayload = isLast ? nil : payload
         return piece.withUnsafeBytes {
             body(PayloadChunk(bytes: $0, packetBytes: begins ? payload.packetBytes : nil, isFirst: isFirst, isLast: isLast))
         }
     }
 
     /// Decodes the header at `readOffset`, or returns nil if it is incomplete. `gathered` counts the earlier bytes of the same payload.
-    private func nextLength(after gathered: Int) throws(PacketError) -> (bytes: Int, sequence: UInt8)? {
-        guard buffer.count - start >= Packet.headerBytes else { return nil }
-        let bytes = Int(buffer[start]) | Int(buffer[start + 1]) << 8 | Int(buffer[start + 2]) << 16
+    private func peekLengthAndSequence(after gathered: Int) throws(PacketError) -> (bytes: Int, sequence: UInt8)? {
+        guard buffer.count - readOffset >= Packet.headerBytes else { return nil }
+        let bytes = Int(buffer[readOffset]) | Int(buffer[readOffset + 1]) << 8 | Int(buffer[readOffset + 2]) << 16
         guard gathered + bytes <= payloadBytesMax else { throw .payloadTooLarge(bytes: gathered + bytes, limit: payloadBytesMax) }
-        return (bytes, buffer[start + 3])
+        return (bytes, buffer[readOffset + 3])
     }
 
     private struct Header {
@@ -155,20 +155,20 @@ package struct PacketReader: Sendable {
 
     /// Returns the header at `readOffset` if the whole packet is buffered.
     private func nextHeader() throws(PacketError) -> Header? {
-        guard let (bytes, sequence) = try nextLength(after: gathered.count) else { return nil }
-        let payload = start + Packet.headerBytes
+        guard let (bytes, sequence) = try peekLengthAndSequence(after: multiPacketPayload.count) else { return nil }
+        let payload = readOffset + Packet.headerBytes
         guard buffer.count - payload >= bytes else { return nil }
         return Header(payload: payload..<payload + bytes, sequence: sequence)
     }
 
     /// If unread bytes remain, the buffer is compacted only when that frees at least as many bytes as it moves.
-    private mutating func reclaim() {
-        if start == buffer.count {
+    private mutating func discardConsumedBytes() {
+        if readOffset == buffer.count {
             if buffer.capacity > Self.retainedBytesMax { buffer = [] } else { buffer.removeAll(keepingCapacity: true) }
-            start = 0
-        } else if start >= Self.compactedBytesMin, start >= buffer.count - start {
-            buffer.removeSubrange(..<start)
-            start = 0
+            readOffset = 0
+        } else if readOffset >= Self.compactedBytesMin, readOffset >= buffer.count - readOffset {
+            buffer.removeSubrange(..<readOffset)
+            readOffset = 0
         }
     }
 }

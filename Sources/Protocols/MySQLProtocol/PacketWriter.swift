@@ -10,7 +10,7 @@ package enum PacketWriter {
     }
 
     /// Appends the header of a packet whose payload has length `bytes`.
-    package static func head(bytes: Int, sequence: inout UInt8, into output: inout [UInt8]) {
+    package static func appendHeader(bytes: Int, sequence: inout UInt8, into output: inout [UInt8]) {
         output.append(UInt8(truncatingIfNeeded: bytes))
         output.append(UInt8(truncatingIfNeeded: bytes >> 8))
         output.append(UInt8(truncatingIfNeeded: bytes >> 16))
@@ -19,7 +19,7 @@ package enum PacketWriter {
     }
 
     /// Appends a binlog event in dump format, prefixed by a zero byte.
-    package static func event(_ event: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
+    package static func appendBinlogEvent(_ event: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
         frame(lead: 0, event, sequence: &sequence, into: &output)
     }
 
@@ -35,29 +35,29 @@ package enum PacketWriter {
 /// Frames one payload of known length whose bytes arrive in chunks.
 package struct StreamingPacketWriter: Sendable {
     /// The number of payload bytes that belong to packets not yet started.
-    private var payloadLeft: Int
+    private var bytesAfterPacket: Int
     /// The number of bytes remaining in the current packet.
-    private var packetLeft = 0
-    private var isLast = false
+    private var bytesLeftInPacket = 0
+    private var isLastPacket = false
 
-    package init(payloadBytes: Int) { payloadLeft = payloadBytes }
+    package init(payloadBytes: Int) { bytesAfterPacket = payloadBytes }
 
     /// Appends the payload's next bytes to `output`, inserting packet headers where needed.
     package mutating func append(_ bytes: UnsafeRawBufferPointer, sequence: inout UInt8, into output: inout [UInt8]) {
         var rest = bytes
-        while !rest.isEmpty || (packetLeft == 0 && payloadLeft == 0 && !isLast) {
-            if packetLeft == 0 { beginPacket(&sequence, &output) }
-            let piece = rest.prefix(packetLeft)
+        while !rest.isEmpty || (bytesLeftInPacket == 0 && bytesAfterPacket == 0 && !isLastPacket) {
+            if bytesLeftInPacket == 0 { beginPacket(&sequence, &output) }
+            let piece = rest.prefix(bytesLeftInPacket)
             output.append(contentsOf: UnsafeRawBufferPointer(rebasing: piece))
-            packetLeft -= piece.count
+            bytesLeftInPacket -= piece.count
             rest = UnsafeRawBufferPointer(rebasing: rest[piece.endIndex...])
         }
     }
 
     private mutating func beginPacket(_ sequence: inout UInt8, _ output: inout [UInt8]) {
-        packetLeft = min(payloadLeft, Packet.payloadBytesMax)
-        payloadLeft -= packetLeft
-        isLast = packetLeft < Packet.payloadBytesMax
-        PacketWriter.head(bytes: packetLeft, sequence: &sequence, into: &output)
+        bytesLeftInPacket = min(bytesAfterPacket, Packet.payloadBytesMax)
+        bytesAfterPacket -= bytesLeftInPacket
+        isLastPacket = bytesLeftInPacket < Packet.payloadBytesMax
+        PacketWriter.appendHeader(bytes: bytesLeftInPacket, sequence: &sequence, into: &output)
     }
 }

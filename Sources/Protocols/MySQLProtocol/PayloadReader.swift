@@ -7,14 +7,14 @@ package struct TruncatedPayloadError: Error {
 ///
 /// Source: https://mariadb.com/kb/en/protocol-data-types/
 package struct PayloadReader {
-    package private(set) var rest: UnsafeRawBufferPointer
+    package private(set) var unreadBytes: UnsafeRawBufferPointer
 
-    package init(_ payload: UnsafeRawBufferPointer) { rest = payload }
+    package init(_ payload: UnsafeRawBufferPointer) { unreadBytes = payload }
 
     package mutating func bytes(_ count: Int) throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
-        guard count >= 0, count <= rest.count else { throw TruncatedPayloadError() }
-        defer { rest = UnsafeRawBufferPointer(rebasing: rest[count...]) }
-        return UnsafeRawBufferPointer(rebasing: rest[..<count])
+        guard count >= 0, count <= unreadBytes.count else { throw TruncatedPayloadError() }
+        defer { unreadBytes = UnsafeRawBufferPointer(rebasing: unreadBytes[count...]) }
+        return UnsafeRawBufferPointer(rebasing: unreadBytes[..<count])
     }
 
     package mutating func integer<Value: FixedWidthInteger & BitwiseCopyable>(_ type: Value.Type) throws(TruncatedPayloadError) -> Value {
@@ -23,7 +23,7 @@ package struct PayloadReader {
 
     /// Reads up to the next zero byte, and skips that byte.
     package mutating func nulTerminated() throws(TruncatedPayloadError) -> UnsafeRawBufferPointer {
-        guard let end = rest.firstIndex(of: 0) else { throw TruncatedPayloadError() }
+        guard let end = unreadBytes.firstIndex(of: 0) else { throw TruncatedPayloadError() }
         let text = try bytes(end)
         _ = try bytes(1)
         return text

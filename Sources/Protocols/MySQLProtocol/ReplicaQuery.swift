@@ -28,86 +28,86 @@ enum ReplicaQuery: Equatable {
 
     init(_ text: String) {
         var scanner = Scanner(text)
-        self = scanner.query() ?? .unknown
+        self = scanner.parseQuery() ?? .unknown
         if !scanner.isAtEnd { self = .unknown }
     }
 }
 
 /// Scans a statement from left to right. A method that returns nil or false may have consumed some input.
 private struct Scanner {
-    private var rest: Substring
+    private var unreadText: Substring
 
     init(_ text: String) {
-        rest = text[...]
-        while rest.last == ";" || rest.last?.isWhitespace == true { rest.removeLast() }
+        unreadText = text[...]
+        while unreadText.last == ";" || unreadText.last?.isWhitespace == true { unreadText.removeLast() }
     }
 
-    var isAtEnd: Bool { rest.isEmpty }
+    var isAtEnd: Bool { unreadText.isEmpty }
 
-    mutating func query() -> ReplicaQuery? {
-        if skip(word: "select") { return selection() }
-        if skip(word: "show") { return shownVariable() }
+    mutating func parseQuery() -> ReplicaQuery? {
+        if skip(word: "select") { return parseSelect() }
+        if skip(word: "show") { return parseShowVariables() }
         guard skip(word: "set") else { return nil }
         guard !skip(word: "names") else {
-            rest = ""
+            unreadText = ""
             return .setNames
         }
-        return assignments().map(ReplicaQuery.set)
+        return parseAssignments().map(ReplicaQuery.set)
     }
 
-    private mutating func selection() -> ReplicaQuery? {
+    private mutating func parseSelect() -> ReplicaQuery? {
         skipSpaces()
-        let column = String(rest)
+        let column = String(unreadText)
         if column.lowercased() == "unix_timestamp()" {
-            rest = ""
+            unreadText = ""
             return .unixTimestamp
         }
-        return expression().map { .select($0, column: column) }
+        return parseExpression().map { .select($0, column: column) }
     }
 
-    private mutating func shownVariable() -> ReplicaQuery? {
+    private mutating func parseShowVariables() -> ReplicaQuery? {
         _ = skip(word: "global") || skip(word: "session")
-        guard skip(word: "variables"), skip(word: "like"), case .literal(let name?) = expression() else { return nil }
+        guard skip(word: "variables"), skip(word: "like"), case .literal(let name?) = parseExpression() else { return nil }
         return .showVariable(name.lowercased())
     }
 
-    private mutating func assignments() -> [ReplicaQuery.Assignment]? {
+    private mutating func parseAssignments() -> [ReplicaQuery.Assignment]? {
         var found: [ReplicaQuery.Assignment] = []
         repeat {
-            guard case .userVariable(let name) = expression() else { return nil }
+            guard case .userVariable(let name) = parseExpression() else { return nil }
             _ = skip(":")
-            guard skip("="), let value = expression() else { return nil }
+            guard skip("="), let value = parseExpression() else { return nil }
             found.append(ReplicaQuery.Assignment(name: name, value: value))
         } while skip(",")
         return found
     }
 
-    private mutating func expression() -> ReplicaQuery.Expression? {
+    private mutating func parseExpression() -> ReplicaQuery.Expression? {
         if skip("@") {
-            guard skip("@") else { return name().map(ReplicaQuery.Expression.userVariable) }
-            guard let first = name() else { return nil }
+            guard skip("@") else { return parseIdentifier().map(ReplicaQuery.Expression.userVariable) }
+            guard let first = parseIdentifier() else { return nil }
             guard ["global", "session"].contains(first), skip(".") else { return .systemVariable(first) }
-            return name().map(ReplicaQuery.Expression.systemVariable)
+            return parseIdentifier().map(ReplicaQuery.Expression.systemVariable)
         }
-        if skip("'") { return quoted() }
+        if skip("'") { return parseStringLiteral() }
         if skip(word: "null") { return .literal(nil) }
-        let number = rest.prefix { "0"..."9" ~= $0 || $0 == "." || $0 == "-" }
+        let number = unreadText.prefix { "0"..."9" ~= $0 || $0 == "." || $0 == "-" }
         guard !number.isEmpty else { return nil }
-        rest = rest[number.endIndex...]
+        unreadText = unreadText[number.endIndex...]
         return .literal(String(number))
     }
 
     /// Reads up to the closing quote, resolving doubled quotes and backslash escapes.
-    private mutating func quoted() -> ReplicaQuery.Expression? {
+    private mutating func parseStringLiteral() -> ReplicaQuery.Expression? {
         var text = ""
-        while let character = rest.popFirst() {
+        while let character = unreadText.popFirst() {
             switch character {
             case "\\":
-                guard let escaped = rest.popFirst() else { return nil }
+                guard let escaped = unreadText.popFirst() else { return nil }
                 text.append(escaped)
             case "'":
-                guard rest.first == "'" else { return .literal(text) }
-                text.append(rest.removeFirst())
+                guard unreadText.first == "'" else { return .literal(text) }
+                text.append(unreadText.removeFirst())
             default:
                 text.append(character)
             }
@@ -115,28 +115,28 @@ private struct Scanner {
         return nil
     }
 
-    private mutating func name() -> String? {
-        let name = rest.prefix { $0 == "_" || $0.isASCII && ($0.isLetter || $0.isNumber) }
+    private mutating func parseIdentifier() -> String? {
+        let name = unreadText.prefix { $0 == "_" || $0.isASCII && ($0.isLetter || $0.isNumber) }
         guard !name.isEmpty else { return nil }
-        rest = rest[name.endIndex...]
+        unreadText = unreadText[name.endIndex...]
         return name.lowercased()
     }
 
-    private mutating func skipSpaces() { rest = rest.drop(while: \.isWhitespace) }
+    private mutating func skipSpaces() { unreadText = unreadText.drop(while: \.isWhitespace) }
 
     private mutating func skip(_ character: Character) -> Bool {
         skipSpaces()
-        guard rest.first == character else { return false }
-        rest.removeFirst()
+        guard unreadText.first == character else { return false }
+        unreadText.removeFirst()
         return true
     }
 
     /// Consumes `word`, given in lowercase, if it is the next whole word.
     private mutating func skip(word: String) -> Bool {
         skipSpaces()
-        let here = rest.prefix { $0.isLetter || $0 == "_" }
+        let here = unreadText.prefix { $0.isLetter || $0 == "_" }
         guard here.lowercased() == word else { return false }
-        rest = rest[here.endIndex...]
+        unreadText = unreadText[here.endIndex...]
         return true
     }
 }

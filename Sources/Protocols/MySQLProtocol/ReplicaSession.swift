@@ -15,11 +15,11 @@ package struct ReplicaSession: Sendable {
         /// Start sending events, each framed by `PacketWriter.event`.
         case startDump(DumpRequest)
         /// Flush pending output, then close the connection.
-        case disconnect(Problem)
+        case disconnect(DisconnectReason)
     }
 
     /// The reason for closing a connection.
-    package enum Problem: Equatable, Sendable, CustomStringConvertible {
+    package enum DisconnectReason: Equatable, Sendable, CustomStringConvertible {
         /// The replica sent COM_QUIT.
         case quit
         case accessDenied
@@ -42,7 +42,7 @@ package struct ReplicaSession: Sendable {
     }
 
     /// Checks that `response` was computed from the user's password and `salt`, as mysql_native_password specifies.
-    package typealias Verify = @Sendable (_ user: [UInt8], _ salt: [UInt8], _ response: [UInt8]) -> Bool
+    package typealias PasswordVerifier = @Sendable (_ user: [UInt8], _ salt: [UInt8], _ response: [UInt8]) -> Bool
 
     /// The largest accepted payload. Pass it to the connection's `PacketReader`.
     package static let payloadBytesMax = 64 << 10
@@ -72,7 +72,7 @@ package struct ReplicaSession: Sendable {
     }
 
     private let greeting: Greeting
-    private let verify: Verify
+    private let verifyPassword: PasswordVerifier
     private let systemVariables: [String: String]
     private var userVariables: [String: String?] = [:]
     private var state = State.idle
@@ -81,10 +81,10 @@ package struct ReplicaSession: Sendable {
     ///   - serverVersion: for example `10.11.19-MariaDB-ddbnode`. The replica chooses its queries by this version.
     ///   - salt: 20 random bytes, none of them zero.
     ///   - masterServerID: the `server_id` reported to the replica. It must differ from the replica's own.
-    package init(serverVersion: String, connectionID: UInt32, salt: [UInt8], masterServerID: UInt32, verify: @escaping Verify) {
+    package init(serverVersion: String, connectionID: UInt32, salt: [UInt8], masterServerID: UInt32, verify: @escaping PasswordVerifier) {
         // Replicas older than MariaDB 11 expect the `5.5.5-` prefix on server versions 10 and later.
         greeting = Greeting(serverVersion: "5.5.5-\(serverVersion)", connectionID: connectionID, salt: salt, capabilities: Self.capabilities)
-        self.verify = verify
+        self.verifyPassword = verify
         systemVariables = [
             "server_id": String(masterServerID),
             "version": serverVersion,
@@ -113,18 +113,18 @@ package struct ReplicaSession: Sendable {
         switch state {
         case .idle: preconditionFailure("started() comes first")
         case .closed: return []
-        case .greeted: return inSequence(sequence, 1) { $0.receivedHandshake(payload) }
-        case .authSwitchRequested(let user): return inSequence(sequence, 3) { $0.authenticated(user: user, response: [UInt8](payload), sequence: 4) }
-        case .acceptingCommands: return inSequence(sequence, 0) { $0.receivedCommand(payload, now: now) }
+        case .greeted: return requireSequence(sequence, 1) { $0.receivedHandshake(payload) }
+        case .authSwitchRequested(let user): return requireSequence(sequence, 3) { $0.authenticate(user: user, response: [UInt8](payload), sequence: 4) }
+        case .acceptingCommands: return requireSequence(sequence, 0) { $0.receivedCommand(payload, now: now) }
         case .dumping: return receivedWhileDumping(payload)
         }
     }
 
-    private mutating func inSequence(_ sequence: UInt8, _ expected: UInt8, _ body: (inout Self) -> [Action]) -> [Action] {
-        sequence == expected ? body(&self) : closed(.outOfSequence)
+    private mutating func requireSequence(_ sequence: UInt8, _ expected: UInt8, _ body: (inout Self) -> [Action]) -> [Action] {
+        sequence == expected ? body(&self) : closeSession(.outOfSequence)
     }
 
-    private mutating func closed(_ problem: Problem, after reply: [Action] = []) -> [Action] {
+    private mutating func closeSession(_ problem: DisconnectReason, after reply: [Action] = []) -> [Action] {
         state = .closed
         userVariables = [:]
         return reply + [.disconnect(problem)]
@@ -133,19 +133,19 @@ package struct ReplicaSession: Sendable {
     // MARK: Authentication
 
     private mutating func receivedHandshake(_ payload: UnsafeRawBufferPointer) -> [Action] {
-        guard let response = try? HandshakeResponse(payload: payload) else { return closed(.malformedPacket) }
-        guard response.plugin.map({ $0.elementsEqual(Greeting.plugin.utf8) }) ?? true else {
+        guard let response = try? HandshakeResponse(payload: payload) else { return closeSession(.malformedPacket) }
+        guard response.plugin.map({ $0.elementsEqual(Greeting.authPluginName.utf8) }) ?? true else {
             state = .authSwitchRequested(user: response.user)
-            return [.send(PacketWriter.framed(AuthSwitch(plugin: Greeting.plugin, data: greeting.salt + [0]).payload, sequence: 2))]
+            return [.send(PacketWriter.framed(AuthSwitch(plugin: Greeting.authPluginName, data: greeting.salt + [0]).payload, sequence: 2))]
         }
-        return authenticated(user: response.user, response: response.auth, sequence: 2)
+        return authenticate(user: response.user, response: response.authResponse, sequence: 2)
     }
 
-    private mutating func authenticated(user: [UInt8], response: [UInt8], sequence: UInt8) -> [Action] {
-        guard verify(user, greeting.salt, response) else {
+    private mutating func authenticate(user: [UInt8], response: [UInt8], sequence: UInt8) -> [Action] {
+        guard verifyPassword(user, greeting.salt, response) else {
             let name = String(decoding: user.prefix(80), as: UTF8.self)
             let error = ERRPacket(code: 1045, state: "28000", message: "Access denied for user '\(name)': the password is wrong")
-            return closed(.accessDenied, after: [.send(PacketWriter.framed(error.payload, sequence: sequence))])
+            return closeSession(.accessDenied, after: [.send(PacketWriter.framed(error.payload, sequence: sequence))])
         }
         state = .acceptingCommands
         return [.send(PacketWriter.framed(OKPacket().payload, sequence: sequence))]
@@ -153,27 +153,27 @@ package struct ReplicaSession: Sendable {
 
     // MARK: Commands
 
-    private static let ok = Action.send(PacketWriter.framed(OKPacket().payload, sequence: 1))
+    private static let sendOK = Action.send(PacketWriter.framed(OKPacket().payload, sequence: 1))
 
-    private static func error(_ code: UInt16, _ state: String, _ message: String) -> Action {
+    private static func sendError(_ code: UInt16, _ state: String, _ message: String) -> Action {
         .send(PacketWriter.framed(ERRPacket(code: code, state: state, message: message).payload, sequence: 1))
     }
 
     private mutating func receivedCommand(_ payload: UnsafeRawBufferPointer, now: Int64) -> [Action] {
-        guard let command = payload.first else { return closed(.malformedPacket) }
+        guard let command = payload.first else { return closeSession(.malformedPacket) }
         let body = UnsafeRawBufferPointer(rebasing: payload[1...])
         switch command {
-        case Command.quit: return closed(.quit)
-        case Command.ping: return [Self.ok]
+        case Command.quit: return closeSession(.quit)
+        case Command.ping: return [Self.sendOK]
         case Command.query: return [answer(to: String(decoding: body, as: UTF8.self), now: now)]
-        case Command.registerSlave: return registered(body)
-        case Command.binlogDump: return dumpRequested(body)
-        default: return [Self.error(1047, "08S01", "Unknown command \(command): this endpoint serves replicas only")]
+        case Command.registerSlave: return receivedRegisterSlave(body)
+        case Command.binlogDump: return receivedBinlogDump(body)
+        default: return [Self.sendError(1047, "08S01", "Unknown command \(command): this endpoint serves replicas only")]
         }
     }
 
     /// Validates and discards COM_REGISTER_SLAVE. Its fields serve only SHOW SLAVE HOSTS, and the dump request repeats the server ID.
-    private mutating func registered(_ body: UnsafeRawBufferPointer) -> [Action] {
+    private mutating func receivedRegisterSlave(_ body: UnsafeRawBufferPointer) -> [Action] {
         var reader = PayloadReader(body)
         do {
             _ = try reader.integer(UInt32.self)
@@ -181,21 +181,21 @@ package struct ReplicaSession: Sendable {
             // Port, rank and master ID.
             _ = try reader.bytes(2 + 4 + 4)
         } catch {
-            return closed(.malformedPacket)
+            return closeSession(.malformedPacket)
         }
-        return [Self.ok]
+        return [Self.sendOK]
     }
 
-    private mutating func dumpRequested(_ body: UnsafeRawBufferPointer) -> [Action] {
+    private mutating func receivedBinlogDump(_ body: UnsafeRawBufferPointer) -> [Action] {
         var reader = PayloadReader(body)
         guard (try? reader.bytes(4)) != nil, let flags = try? reader.integer(UInt16.self), let server = try? reader.integer(UInt32.self)
-        else { return closed(.malformedPacket) }
+        else { return closeSession(.malformedPacket) }
         do {
             let request = try DumpRequest(flags: flags, replicaServerID: server, nextSequence: 1, variables: userVariables)
             state = .dumping
             return [.startDump(request)]
         } catch {
-            return closed(.refused(error), after: [.send(PacketWriter.framed(error.payload, sequence: 1))])
+            return closeSession(.refused(error), after: [.send(PacketWriter.framed(error.payload, sequence: 1))])
         }
     }
 
@@ -203,8 +203,8 @@ package struct ReplicaSession: Sendable {
     private mutating func receivedWhileDumping(_ payload: UnsafeRawBufferPointer) -> [Action] {
         switch payload.first {
         case Command.semiSyncAck: []
-        case Command.quit: closed(.quit)
-        default: closed(.malformedPacket)
+        case Command.quit: closeSession(.quit)
+        default: closeSession(.malformedPacket)
         }
     }
 
@@ -213,35 +213,35 @@ package struct ReplicaSession: Sendable {
     private mutating func answer(to text: String, now: Int64) -> Action {
         switch ReplicaQuery(text) {
         case .unixTimestamp:
-            return Self.row(["UNIX_TIMESTAMP()"], [String(now)])
+            return Self.sendRow(["UNIX_TIMESTAMP()"], [String(now)])
         case .select(let expression, let column):
-            do { return Self.row([column], [try value(of: expression)]) } catch { return Self.unknownVariable(error.name) }
+            do { return Self.sendRow([column], [try value(of: expression)]) } catch { return Self.sendUnknownVariableError(error.name) }
         case .showVariable(let name):
             let rows = systemVariables[name].map { [[Array(name.utf8), Array($0.utf8)]] } ?? []
-            return Self.rows(["Variable_name", "Value"], rows)
+            return Self.sendRows(["Variable_name", "Value"], rows)
         case .set(let assignments):
-            return assigned(assignments)
+            return assignUserVariables(assignments)
         case .setNames:
-            return Self.ok
+            return Self.sendOK
         case .unknown:
-            return Self.error(1064, "42000", "This endpoint serves replicas only, not: \(text.prefix(120))")
+            return Self.sendError(1064, "42000", "This endpoint serves replicas only, not: \(text.prefix(120))")
         }
     }
 
-    private mutating func assigned(_ assignments: [ReplicaQuery.Assignment]) -> Action {
+    private mutating func assignUserVariables(_ assignments: [ReplicaQuery.Assignment]) -> Action {
         for assignment in assignments {
             do {
                 let value = try value(of: assignment.value)
                 let isNew = userVariables[assignment.name] == nil
                 guard !isNew || userVariables.count < Self.variablesMax, (value?.utf8.count ?? 0) <= Self.variableBytesMax else {
-                    return Self.error(1041, "HY000", "Too many or too large user variables: this endpoint serves replicas only")
+                    return Self.sendError(1041, "HY000", "Too many or too large user variables: this endpoint serves replicas only")
                 }
                 userVariables[assignment.name] = .some(value)
             } catch {
-                return Self.unknownVariable(error.name)
+                return Self.sendUnknownVariableError(error.name)
             }
         }
-        return Self.ok
+        return Self.sendOK
     }
 
     private struct UnknownVariable: Error { let name: String }
@@ -256,11 +256,11 @@ package struct ReplicaSession: Sendable {
         }
     }
 
-    private static func unknownVariable(_ name: String) -> Action { error(1193, "HY000", "Unknown system variable '\(name.prefix(80))'") }
+    private static func sendUnknownVariableError(_ name: String) -> Action { sendError(1193, "HY000", "Unknown system variable '\(name.prefix(80))'") }
 
-    private static func row(_ columns: [String], _ values: [String?]) -> Action { rows(columns, [values.map { $0.map { Array($0.utf8) } }]) }
+    private static func sendRow(_ columns: [String], _ values: [String?]) -> Action { sendRows(columns, [values.map { $0.map { Array($0.utf8) } }]) }
 
-    private static func rows(_ columns: [String], _ rows: [[[UInt8]?]]) -> Action {
+    private static func sendRows(_ columns: [String], _ rows: [[[UInt8]?]]) -> Action {
         var sequence: UInt8 = 1
         return .send(TextResultSet(columns: columns, rows: rows).framed(sequence: &sequence))
     }

@@ -3,12 +3,12 @@ import ClusterModel
 /// The user variables that a replica sets and reads, like any other client, before it requests the binlog.
 package struct ReplicaVariables: Sendable {
     /// The variables that control a dump. All others are left to the database.
-    private static let names: Set<String> = [
+    private static let dumpVariableNames: Set<String> = [
         "master_heartbeat_period", "master_binlog_checksum", "mariadb_slave_capability", "slave_connect_state", "slave_gtid_strict_mode",
         "slave_gtid_ignore_duplicates", "slave_until_gtid", "rpl_semi_sync_slave", "slave_uuid",
     ]
     /// This variable is not replayed on the database, because an external replica must neither delay a commit nor acknowledge one.
-    private static let semiSync = "rpl_semi_sync_slave"
+    private static let semiSyncVariableName = "rpl_semi_sync_slave"
     private static let valueBytesMax = 16 << 10
 
     package enum Answer: Equatable, Sendable {
@@ -26,10 +26,10 @@ package struct ReplicaVariables: Sendable {
         guard sql.count < Self.valueBytesMax, sql.contains(UInt8(ascii: "@")) else { return nil }
         switch ReplicaQuery(String(decoding: sql, as: UTF8.self)) {
         case .set(let assignments):
-            guard assignments.allSatisfy({ Self.names.contains($0.name) }) else { return nil }
+            guard assignments.allSatisfy({ Self.dumpVariableNames.contains($0.name) }) else { return nil }
             for assignment in assignments { values[assignment.name] = .some(value(of: assignment.value)) }
             return .ok
-        case .select(.userVariable(let name), let column) where Self.names.contains(name): return .value(column: column, values[name] ?? nil)
+        case .select(.userVariable(let name), let column) where Self.dumpVariableNames.contains(name): return .value(column: column, values[name] ?? nil)
         case .select(.systemVariable("rpl_semi_sync_master_enabled"), let column): return .value(column: column, "0")
         case .select, .showVariable, .unixTimestamp, .setNames, .unknown: return nil
         }
@@ -45,8 +45,8 @@ package struct ReplicaVariables: Sendable {
     }
 
     /// The SET statements that replay these variables on a database connection.
-    package var statements: [String] {
-        values.filter { $0.key != Self.semiSync }.sorted { $0.key < $1.key }.map { name, value in
+    package var replayStatements: [String] {
+        values.filter { $0.key != Self.semiSyncVariableName }.sorted { $0.key < $1.key }.map { name, value in
             let digits = value.map { $0.utf8.map { String($0 >> 4, radix: 16) + String($0 & 15, radix: 16) }.joined() }
             return "SET @\(name)=" + (digits.map { "CONVERT(x'\($0)' USING utf8mb4)" } ?? "NULL")
         }

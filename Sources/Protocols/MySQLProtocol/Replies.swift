@@ -8,9 +8,9 @@ package struct OKPacket: Sendable, Equatable {
     package var warnings: UInt16
 
     /// The status flag of a session in autocommit mode.
-    package static let autocommit: UInt16 = 0x0002
+    package static let autocommitFlag: UInt16 = 0x0002
 
-    package init(affectedRows: UInt64 = 0, lastInsertID: UInt64 = 0, status: UInt16 = autocommit, warnings: UInt16 = 0) {
+    package init(affectedRows: UInt64 = 0, lastInsertID: UInt64 = 0, status: UInt16 = autocommitFlag, warnings: UInt16 = 0) {
         self.affectedRows = affectedRows
         self.lastInsertID = lastInsertID
         self.status = status
@@ -42,43 +42,43 @@ package struct OKPacket: Sendable, Equatable {
 package struct ERRPacket: Sendable, Equatable, CustomStringConvertible {
     package var code: UInt16
     /// The five-character SQLSTATE; HY000 if the sender gave none.
-    package var state: String
+    package var sqlState: String
     /// The message, encoded in the client's result character set.
-    package var bytes: [UInt8]
-    package var message: String { String(decoding: bytes, as: UTF8.self) }
+    package var messageBytes: [UInt8]
+    package var message: String { String(decoding: messageBytes, as: UTF8.self) }
 
     /// The longest message that is sent or read, in bytes.
     package static let messageBytesMax = 512
 
     package init(code: UInt16, state: String, message: String) {
         self.code = code
-        self.state = state
-        bytes = Array(message.utf8)
+        self.sqlState = state
+        messageBytes = Array(message.utf8)
     }
 
-    package init(code: UInt16, state: String, bytes: [UInt8]) { (self.code, self.state, self.bytes) = (code, state, bytes) }
+    package init(code: UInt16, state: String, bytes: [UInt8]) { (self.code, self.sqlState, self.messageBytes) = (code, state, bytes) }
 
     /// Returns nil if `payload` is a different kind of packet.
     package init?(payload: UnsafeRawBufferPointer) {
         var reader = PayloadReader(payload)
         guard (try? reader.integer(UInt8.self)) == 0xff, let code = try? reader.integer(UInt16.self) else { return nil }
         var state = "HY000"
-        if reader.rest.first == UInt8(ascii: "#"), let marked = try? reader.bytes(6) {
+        if reader.unreadBytes.first == UInt8(ascii: "#"), let marked = try? reader.bytes(6) {
             state = String(decoding: marked[1...], as: UTF8.self)
         }
-        self.init(code: code, state: state, bytes: [UInt8](reader.rest.prefix(Self.messageBytesMax)))
+        self.init(code: code, state: state, bytes: [UInt8](reader.unreadBytes.prefix(Self.messageBytesMax)))
     }
 
     package var payload: [UInt8] {
         var payload: [UInt8] = [0xff]
         payload.append(littleEndian: code)
         payload.append(UInt8(ascii: "#"))
-        payload.append(contentsOf: state.utf8)
-        payload.append(contentsOf: bytes.prefix(Self.messageBytesMax))
+        payload.append(contentsOf: sqlState.utf8)
+        payload.append(contentsOf: messageBytes.prefix(Self.messageBytesMax))
         return payload
     }
 
-    package var description: String { "error \(code) (\(state)): \(message)" }
+    package var description: String { "error \(code) (\(sqlState)): \(message)" }
 }
 
 /// The end of a list of columns or rows, or of a non-blocking dump.

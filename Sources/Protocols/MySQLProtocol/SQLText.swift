@@ -1,11 +1,11 @@
 /// Builds fragments of the node's own SQL.
 package enum SQLText {
     /// Returns a `USE` statement for an arbitrary database name.
-    package static func use(_ database: [UInt8]) -> [UInt8] { Array("USE ".utf8) + quoted(name: database) }
+    package static func useStatement(_ database: [UInt8]) -> [UInt8] { Array("USE ".utf8) + quoted(name: database) }
 
     /// Returns a hexadecimal string literal, which can hold any bytes and means the same in every `sql_mode`.
     /// - Parameter charset: the character set of `text`.
-    package static func literal(_ text: [UInt8], in charset: String = "utf8mb4") -> String {
+    package static func hexLiteral(_ text: [UInt8], in charset: String = "utf8mb4") -> String {
         let digits = Array("0123456789abcdef".unicodeScalars)
         var hexadecimal = "_\(charset) x'"
         for byte in text {

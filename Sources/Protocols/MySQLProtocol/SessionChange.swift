@@ -14,7 +14,7 @@ package struct SessionChange: Sendable, Equatable {
     /// Whether any session state changed, such as a variable, a temporary table or a prepared statement.
     package var hasStateChange = false
 
-    package var told: [UInt8] = []
+    package var rawStateInfo: [UInt8] = []
 
     package enum Kind {
         package static let systemVariables: UInt8 = 0
@@ -25,14 +25,14 @@ package struct SessionChange: Sendable, Equatable {
     package init() {}
 
     init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
-        told = [UInt8](payload)
+        rawStateInfo = [UInt8](payload)
         var reader = PayloadReader(payload)
-        while !reader.rest.isEmpty {
+        while !reader.unreadBytes.isEmpty {
             let kind = try reader.integer(UInt8.self)
             var entry = PayloadReader(try reader.lengthEncodedString())
             switch kind {
             case Kind.systemVariables:
-                while !entry.rest.isEmpty { note(try entry.lengthEncodedString(), try entry.lengthEncodedString()) }
+                while !entry.unreadBytes.isEmpty { recordVariable(try entry.lengthEncodedString(), try entry.lengthEncodedString()) }
             case Kind.schema: schema = [UInt8](try entry.lengthEncodedString())
             case Kind.stateChange: hasStateChange = true
             default: break
@@ -40,7 +40,7 @@ package struct SessionChange: Sendable, Equatable {
         }
     }
 
-    private mutating func note(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
+    private mutating func recordVariable(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {
         if name.elementsEqual("last_gtid".utf8) {
             gtid = GTID(ascii: value)
         } else if name.elementsEqual("sql_mode".utf8) {

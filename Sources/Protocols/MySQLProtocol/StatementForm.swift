@@ -13,7 +13,7 @@ package enum StatementForm: Sendable, Equatable {
 
     package var isText: Bool { self == .text }
     /// Whether the request runs its SQL text, as opposed to describing it or fetching rows.
-    package var runsText: Bool {
+    package var executesStatement: Bool {
         switch self {
         case .text, .execution: true
         case .preparation, .fieldList, .fetch: false
@@ -24,10 +24,10 @@ package enum StatementForm: Sendable, Equatable {
 
 package struct StatementCursor: Sendable, Equatable {
     /// The client's statement ID. A session has at most one cursor per statement.
-    package let statement: UInt32
-    package let rows: UInt32
+    package let statementID: UInt32
+    package let rowsToFetch: UInt32
 
-    package init(statement: UInt32, rows: UInt32) { (self.statement, self.rows) = (statement, rows) }
+    package init(statement: UInt32, rows: UInt32) { (self.statementID, self.rowsToFetch) = (statement, rows) }
 }
 
 /// The parameters of a prepared statement, in the wire format that follows the statement ID.
@@ -38,7 +38,7 @@ package struct StatementValues: Sendable, Equatable {
     package enum Kind: UInt8, Sendable { case one = 0x17, bulk = 0xfa }
 
     /// A value that was sent beforehand with COM_STMT_SEND_LONG_DATA.
-    package struct Long: Sendable, Equatable {
+    package struct LongData: Sendable, Equatable {
         package let parameter: UInt16
         package var bytes: [UInt8]
 
@@ -47,15 +47,15 @@ package struct StatementValues: Sendable, Equatable {
 
     package let kind: Kind
     package let payload: [UInt8]
-    package let long: [Long]
+    package let longData: [LongData]
     /// The session's default database when it prepared the statement, which resolves the table names. Nil for the current database.
     package let database: [UInt8]?
     /// The client's statement ID, if the client requested a cursor.
-    package let cursor: UInt32?
+    package let cursorStatementID: UInt32?
 
-    package init(_ kind: Kind, payload: [UInt8], long: [Long] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {
-        (self.kind, self.payload, self.long, self.database, self.cursor) = (kind, payload, long, database, cursor)
+    package init(_ kind: Kind, payload: [UInt8], long: [LongData] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {
+        (self.kind, self.payload, self.longData, self.database, self.cursorStatementID) = (kind, payload, long, database, cursor)
     }
 
-    package var byteCount: Int { long.reduce(payload.count) { $0 + $1.bytes.count } }
+    package var byteCount: Int { longData.reduce(payload.count) { $0 + $1.bytes.count } }
 }

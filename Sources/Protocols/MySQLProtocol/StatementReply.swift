@@ -4,8 +4,8 @@ package import ClusterModel
 package struct ColumnDefinition: Sendable, Equatable {
     /// The raw column definition packet, including the column's origin and any extended metadata.
     package let payload: [UInt8]
-    private let nameBytes: Range<Int>
-    package var name: ArraySlice<UInt8> { payload[nameBytes] }
+    private let nameRange: Range<Int>
+    package var name: ArraySlice<UInt8> { payload[nameRange] }
     /// The protocol's type number (`enum_field_types`).
     package let type: UInt8
     /// The protocol's flags (`UNSIGNED_FLAG`, `BINARY_FLAG`, …).
@@ -19,13 +19,13 @@ package struct ColumnDefinition: Sendable, Equatable {
 
 /// The contents of the OK packet that ends one result of a statement.
 package struct StatementEnd: Sendable, Equatable {
-    package var affected: UInt64 = 0
+    package var affectedRows: UInt64 = 0
     package var insertID: UInt64 = 0
     package var warnings: UInt16 = 0
     package var status: ServerStatus = []
     /// The human-readable summary, such as `Rows matched: 1  Changed: 1  Warnings: 0`.
     package var info: [UInt8] = []
-    package var session = SessionChange()
+    package var sessionChange = SessionChange()
 }
 
 /// A statement's parameters and result columns, as the server reports them when it prepares the statement.
@@ -80,14 +80,14 @@ package struct StatementReply: Sendable {
     }
 
     /// CLIENT_DEPRECATE_EOF. This parser works only if the handshake requested it.
-    package static let neededCapability: UInt = 1 << 24
+    package static let deprecateEOFCapability: UInt = 1 << 24
     /// The largest payload of a response: the maximum `max_allowed_packet` plus a margin.
     package static let payloadBytesMax = (1 << 30) + (1 << 20)
     /// A sanity limit far above any real column count. MariaDB has no limit of its own.
     private static let columnsMax: UInt64 = 1 << 20
 
     /// The error code that marks a progress report, which is sent only to clients that requested them.
-    private static let progressCode: UInt16 = 0xffff
+    private static let progressReportErrorCode: UInt16 = 0xffff
 
     private enum State { case awaiting, columns(left: Int), rows, preparedParts(left: Int) }
 
@@ -110,45 +110,45 @@ package struct StatementReply: Sendable {
     }
 
     /// Whether the parser expects rows, which may be delivered in chunks.
-    package var isInRows: Bool { if case .rows = state { true } else { false } }
+    package var isReadingRows: Bool { if case .rows = state { true } else { false } }
 
-    private var isBinary: Bool { if case .query = request { false } else { true } }
+    private var hasBinaryRows: Bool { if case .query = request { false } else { true } }
 
     /// Parses the next packet of the response.
     package mutating func received(_ payload: UnsafeRawBufferPointer) -> Step {
         guard let first = payload.first else { return .unintelligible }
         switch state {
-        case .awaiting: return receivedHead(payload, first)
+        case .awaiting: return receivedFirstPacket(payload, first)
         case .columns(let left): return receivedColumn(payload, left: left)
         case .rows: return receivedRow(payload, first)
-        case .preparedParts(let left): return receivedPart(payload, left: left)
+        case .preparedParts(let left): return receivedPreparedColumn(payload, left: left)
         }
     }
 
-    private mutating func receivedHead(_ payload: UnsafeRawBufferPointer, _ first: UInt8) -> Step {
+    private mutating func receivedFirstPacket(_ payload: UnsafeRawBufferPointer, _ first: UInt8) -> Step {
         if first == 0x00 {
-            if case .preparation = request { return receivedPreparation(payload) }
-            return ended(payload)
+            if case .preparation = request { return receivedPrepareOK(payload) }
+            return receivedOK(payload)
         }
-        if first == 0xff { return failed(payload) }
+        if first == 0xff { return receivedError(payload) }
         var reader = PayloadReader(payload)
         // 0xfb requests a file for LOAD DATA LOCAL. The server sends it only if the handshake enabled local files.
         if first == 0xfb { return .wantsFile([UInt8](payload.dropFirst())) }
         guard let count = try? reader.lengthEncodedInteger(), (1...Self.columnsMax).contains(count) else { return .unintelligible }
         columnCount = Int(count)
         // If metadata caching was negotiated, one byte says whether column definitions follow.
-        if reader.rest.elementsEqual([0]), case .execution(let known) = request, known.count == columnCount {
+        if reader.unreadBytes.elementsEqual([0]), case .execution(let known) = request, known.count == columnCount {
             state = .rows
             return .columns(known)
         }
-        guard reader.rest.isEmpty || reader.rest.elementsEqual([1]) else { return .unintelligible }
+        guard reader.unreadBytes.isEmpty || reader.unreadBytes.elementsEqual([1]) else { return .unintelligible }
         columns.removeAll(keepingCapacity: true)
         state = .columns(left: columnCount)
         return .partial
     }
 
     /// Parses COM_STMT_PREPARE_OK: statement ID, column count, parameter count, a zero byte and warning count.
-    private mutating func receivedPreparation(_ payload: UnsafeRawBufferPointer) -> Step {
+    private mutating func receivedPrepareOK(_ payload: UnsafeRawBufferPointer) -> Step {
         var reader = PayloadReader(payload)
         prepared = PreparedStatement()
         do {
@@ -161,10 +161,10 @@ package struct StatementReply: Sendable {
         } catch {
             return .unintelligible
         }
-        return preparedPart(left: parameterCount + columnCount)
+        return advancePrepareResponse(left: parameterCount + columnCount)
     }
 
-    private mutating func preparedPart(left: Int) -> Step {
+    private mutating func advancePrepareResponse(left: Int) -> Step {
         guard left == 0 else {
             state = .preparedParts(left: left)
             return .partial
@@ -174,47 +174,47 @@ package struct StatementReply: Sendable {
         return .prepared(prepared)
     }
 
-    private mutating func receivedPart(_ payload: UnsafeRawBufferPointer, left: Int) -> Step {
+    private mutating func receivedPreparedColumn(_ payload: UnsafeRawBufferPointer, left: Int) -> Step {
         guard let column = try? ColumnDefinition(payload: payload) else { return .unintelligible }
         if prepared.parameters.count < parameterCount { prepared.parameters.append(column) } else { prepared.columns.append(column) }
-        return preparedPart(left: left - 1)
+        return advancePrepareResponse(left: left - 1)
     }
 
     private mutating func receivedColumn(_ payload: UnsafeRawBufferPointer, left: Int) -> Step {
-        if payload.first == 0xff { return failed(payload) }
+        if payload.first == 0xff { return receivedError(payload) }
         guard let column = try? ColumnDefinition(payload: payload) else { return .unintelligible }
         columns.append(column)
         state = left > 1 ? .columns(left: left - 1) : .rows
         guard left == 1 else { return .partial }
         defer { columns = [] }
-        if isBinary { request = .execution(columns) }
+        if hasBinaryRows { request = .execution(columns) }
         return .columns(columns)
     }
 
     private mutating func receivedRow(_ payload: UnsafeRawBufferPointer, _ first: UInt8) -> Step {
         // A row can also start with 0xfe, but only if it is longer than one packet.
-        if first == 0xfe, payload.count < Packet.payloadBytesMax { return ended(payload) }
-        if first == 0xff { return failed(payload) }
+        if first == 0xfe, payload.count < Packet.payloadBytesMax { return receivedOK(payload) }
+        if first == 0xff { return receivedError(payload) }
         if case .fieldList = request { return .row }
-        return isBinary ? (first == 0 ? .row : .unintelligible) : RowFields.isWhole(payload, count: columnCount) ? .row : .unintelligible
+        return hasBinaryRows ? (first == 0 ? .row : .unintelligible) : RowFields.hasExactFieldCount(payload, count: columnCount) ? .row : .unintelligible
     }
 
-    private mutating func ended(_ payload: UnsafeRawBufferPointer) -> Step {
+    private mutating func receivedOK(_ payload: UnsafeRawBufferPointer) -> Step {
         guard let end = try? StatementEnd(payload: payload) else { return .unintelligible }
         state = .awaiting
         return .ended(end)
     }
 
-    private mutating func failed(_ payload: UnsafeRawBufferPointer) -> Step {
+    private mutating func receivedError(_ payload: UnsafeRawBufferPointer) -> Step {
         guard let error = ERRPacket(payload: payload) else { return .unintelligible }
-        guard error.code != Self.progressCode else { return .progress }
+        guard error.code != Self.progressReportErrorCode else { return .progress }
         state = .awaiting
         return .failed(error)
     }
 }
 
 extension ColumnDefinition {
-    private static let fixedBytes = 12
+    private static let fixedFieldsBytes = 12
 
     package init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         self.payload = [UInt8](payload)
@@ -222,10 +222,10 @@ extension ColumnDefinition {
         // Skip the catalog, schema, table alias and table. The column's alias comes next, then its original name.
         for _ in 0..<4 { _ = try reader.lengthEncodedString() }
         let name = try reader.lengthEncodedString()
-        let end = payload.count - reader.rest.count
-        nameBytes = end - name.count..<end
+        let end = payload.count - reader.unreadBytes.count
+        nameRange = end - name.count..<end
         // Read the fixed fields from the end, because the fields before them depend on the negotiated extensions.
-        reader = PayloadReader(UnsafeRawBufferPointer(rebasing: reader.rest.suffix(Self.fixedBytes)))
+        reader = PayloadReader(UnsafeRawBufferPointer(rebasing: reader.unreadBytes.suffix(Self.fixedFieldsBytes)))
         charset = try reader.integer(UInt16.self)
         length = try reader.integer(UInt32.self)
         type = try reader.integer(UInt8.self)
@@ -237,29 +237,29 @@ extension ColumnDefinition {
     package func payload(isExtended: Bool) -> [UInt8] {
         // The original name follows the alias. Extended metadata lies between that name and the fixed fields.
         let extensions = payload.withUnsafeBytes { bytes in
-            var reader = PayloadReader(UnsafeRawBufferPointer(rebasing: bytes[nameBytes.upperBound...]))
+            var reader = PayloadReader(UnsafeRawBufferPointer(rebasing: bytes[nameRange.upperBound...]))
             _ = try? reader.lengthEncodedString()
-            return bytes.count - reader.rest.count
+            return bytes.count - reader.unreadBytes.count
         }
-        let end = payload.count - Self.fixedBytes - 1
+        let end = payload.count - Self.fixedFieldsBytes - 1
         guard isExtended == (extensions == end) else { return payload }
         return payload[..<extensions] + (isExtended ? [0] : []) + payload[end...]
     }
 
     /// Like `payload(isExtended:)`, for a COM_FIELD_LIST definition, which ends with a default value. Returns nil if it is malformed.
-    package static func listed(_ payload: UnsafeRawBufferPointer, isExtended: Bool) -> [UInt8]? {
+    package static func fieldListPayload(_ payload: UnsafeRawBufferPointer, isExtended: Bool) -> [UInt8]? {
         var reader = PayloadReader(payload)
         do {
             for _ in 0..<6 { _ = try reader.lengthEncodedString() }
-            let before = payload.count - reader.rest.count
+            let before = payload.count - reader.unreadBytes.count
             var extended = reader
             _ = try extended.lengthEncodedString()
             // Extended metadata is present if the fixed fields parse correctly after it.
             var probe = extended
             let hasExtensions =
-                (try? probe.lengthEncodedString().count) == fixedBytes && (probe.rest.first == 0xfb || (try? probe.lengthEncodedString()) != nil)
+                (try? probe.lengthEncodedString().count) == fixedFieldsBytes && (probe.unreadBytes.first == 0xfb || (try? probe.lengthEncodedString()) != nil)
             guard hasExtensions != isExtended else { return [UInt8](payload) }
-            return payload[..<before] + (isExtended ? [0] : []) + (hasExtensions ? extended.rest : reader.rest)
+            return payload[..<before] + (isExtended ? [0] : []) + (hasExtensions ? extended.unreadBytes : reader.unreadBytes)
         } catch {
             return nil
         }
@@ -270,19 +270,19 @@ extension ColumnDefinition {
         var bytes: [UInt8] = []
         // Catalog, schema, table alias, table, column alias, and the original column name, which is empty for an expression.
         for text in ["def", "", "", "", name, ""] { bytes.append(lengthEncoded: Array(text.utf8)) }
-        bytes.append(UInt8(Self.fixedBytes))
-        (charset, length, type, flags, decimals) = (Self.utf8, 1024, Self.varString, 0, 0)
+        bytes.append(UInt8(Self.fixedFieldsBytes))
+        (charset, length, type, flags, decimals) = (Self.utf8CollationID, 1024, Self.varStringType, 0, 0)
         bytes.append(littleEndian: charset)
         bytes.append(littleEndian: length)
         bytes.append(type)
         bytes.append(littleEndian: flags)
         bytes.append(contentsOf: [decimals, 0, 0])
-        let end = bytes.count - 2 - Self.fixedBytes
-        (payload, nameBytes) = (bytes, end - name.utf8.count..<end)
+        let end = bytes.count - 2 - Self.fixedFieldsBytes
+        (payload, nameRange) = (bytes, end - name.utf8.count..<end)
     }
 
-    private static let varString: UInt8 = 0xfd
-    private static let utf8: UInt16 = 33
+    private static let varStringType: UInt8 = 0xfd
+    private static let utf8CollationID: UInt16 = 33
 }
 
 extension StatementEnd {
@@ -290,14 +290,14 @@ extension StatementEnd {
     init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         var reader = PayloadReader(payload)
         _ = try reader.integer(UInt8.self)
-        affected = try reader.lengthEncodedInteger()
+        affectedRows = try reader.lengthEncodedInteger()
         insertID = try reader.lengthEncodedInteger()
         status = ServerStatus(rawValue: try reader.integer(UInt16.self))
         warnings = try reader.integer(UInt16.self)
-        guard !reader.rest.isEmpty else { return }
+        guard !reader.unreadBytes.isEmpty else { return }
         info = [UInt8](try reader.lengthEncodedString())
-        guard status.contains(.sessionChanged), !reader.rest.isEmpty else { return }
-        session = try SessionChange(payload: try reader.lengthEncodedString())
+        guard status.contains(.sessionChanged), !reader.unreadBytes.isEmpty else { return }
+        sessionChange = try SessionChange(payload: try reader.lengthEncodedString())
     }
 }
 
@@ -322,21 +322,21 @@ package enum RowFields {
                 body(nil)
                 continue
             }
-            guard let field = field(payload, at: offset) else { return }
+            guard let field = fieldRange(payload, at: offset) else { return }
             body(UnsafeRawBufferPointer(rebasing: payload[field]))
             offset = field.upperBound
         }
     }
 
     /// Whether the payload consists of exactly `count` fields.
-    package static func isWhole(_ payload: UnsafeRawBufferPointer, count: Int) -> Bool {
+    package static func hasExactFieldCount(_ payload: UnsafeRawBufferPointer, count: Int) -> Bool {
         var offset = 0
         var fields = 0
         while offset < payload.count {
             if payload[offset] == 0xfb {
                 offset += 1
             } else {
-                guard let field = field(payload, at: offset) else { return false }
+                guard let field = fieldRange(payload, at: offset) else { return false }
                 offset = field.upperBound
             }
             fields += 1
@@ -345,20 +345,20 @@ package enum RowFields {
     }
 
     @inline(__always)
-    private static func field(_ payload: UnsafeRawBufferPointer, at offset: Int) -> Range<Int>? {
+    private static func fieldRange(_ payload: UnsafeRawBufferPointer, at offset: Int) -> Range<Int>? {
         let first = payload[offset]
         guard first >= 0xfb else {
             let start = offset + 1
             let end = start + Int(first)
             return end <= payload.count ? start..<end : nil
         }
-        return longField(payload, at: offset)
+        return longFieldRange(payload, at: offset)
     }
 
-    private static func longField(_ payload: UnsafeRawBufferPointer, at offset: Int) -> Range<Int>? {
+    private static func longFieldRange(_ payload: UnsafeRawBufferPointer, at offset: Int) -> Range<Int>? {
         var reader = PayloadReader(UnsafeRawBufferPointer(rebasing: payload[offset...]))
         guard let bytes = try? reader.lengthEncodedString() else { return nil }
-        let end = payload.count - reader.rest.count
+        let end = payload.count - reader.unreadBytes.count
         return end - bytes.count..<end
     }
 }

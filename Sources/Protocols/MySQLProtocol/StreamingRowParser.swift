@@ -19,16 +19,16 @@ package struct StreamingRowParser: Sendable {
         case value(left: UInt64)
     }
 
-    private let count: Int
-    private var fields = 0
+    private let fieldCount: Int
+    private var parsedFieldCount = 0
     private var state = State.betweenFields
 
-    package init(count: Int) { self.count = count }
+    package init(count: Int) { self.fieldCount = count }
 
-    package var isWhole: Bool { fields == count }
+    package var isComplete: Bool { parsedFieldCount == fieldCount }
 
     /// Parses the next chunk. Returns false if the bytes are not a valid row.
-    package mutating func take(_ piece: UnsafeRawBufferPointer, _ body: (RowPart) -> Void) -> Bool {
+    package mutating func parse(_ piece: UnsafeRawBufferPointer, _ body: (RowPart) -> Void) -> Bool {
         var rest = piece
         while let first = rest.first {
             switch state {
@@ -40,9 +40,9 @@ package struct StreamingRowParser: Sendable {
                 continue
             case .length(let value, let read, let bytes):
                 let value = value | UInt64(first) << (8 * UInt64(read))
-                if read + 1 < bytes { state = .length(value, read: read + 1, of: bytes) } else { begin(value, body) }
+                if read + 1 < bytes { state = .length(value, read: read + 1, of: bytes) } else { beginValue(value, body) }
             case .betweenFields:
-                guard fields < count else { return false }
+                guard parsedFieldCount < fieldCount else { return false }
                 switch first {
                 case 0xfb:
                     body(.null)
@@ -51,7 +51,7 @@ package struct StreamingRowParser: Sendable {
                 case 0xfd: state = .length(0, read: 0, of: 3)
                 case 0xfe: state = .length(0, read: 0, of: 8)
                 case 0xff: return false
-                default: begin(UInt64(first), body)
+                default: beginValue(UInt64(first), body)
                 }
             }
             rest = UnsafeRawBufferPointer(rebasing: rest.dropFirst())
@@ -59,7 +59,7 @@ package struct StreamingRowParser: Sendable {
         return true
     }
 
-    private mutating func begin(_ bytes: UInt64, _ body: (RowPart) -> Void) {
+    private mutating func beginValue(_ bytes: UInt64, _ body: (RowPart) -> Void) {
         body(.value(bytes: bytes))
         continueValue(bytes, body)
     }
@@ -72,7 +72,7 @@ package struct StreamingRowParser: Sendable {
     }
 
     private mutating func fieldEnded(_ body: (RowPart) -> Void) {
-        fields += 1
-        if isWhole { body(.rowEnds) }
+        parsedFieldCount += 1
+        if isComplete { body(.rowEnds) }
     }
 }

@@ -8,28 +8,28 @@ package enum ElectionRequest: Equatable, Sendable {
     case timeoutNow(Epoch)
     /// Sent before `timeoutNow`, for the receiver's audit log. `waitedMs` is how long writes have been delayed. `trouble` is the master's
     /// problem, or nil if an operator requested the handover.
-    case handsOver(waitedMs: UInt32, trouble: String?)
+    case announceHandover(waitedMs: UInt32, trouble: String?)
     /// The sender is the leader of this epoch. `byForce` means that an operator promoted it while some voters were unreachable.
-    case leads(Epoch, byForce: Bool)
+    case announceLeader(Epoch, byForce: Bool)
     /// A newer member list.
-    case members(String)
-    case standing
+    case memberList(String)
+    case peerStatus
     /// The leader asks its witness to store the set of up-to-date nodes.
-    case record(InSyncRecord)
+    case storeInSyncRecord(InSyncRecord)
 
     package var fields: [String?] {
         switch self {
         case .vote(let request):
             [
-                "vote", "\(request.kind)", "\(request.epoch)", "\(request.logEnd.epoch)", "\(request.logEnd.sequence)", "\(request.stamp.epoch)",
-                "\(request.stamp.version)",
+                "vote", "\(request.kind)", "\(request.epoch)", "\(request.logEnd.epoch)", "\(request.logEnd.sequence)", "\(request.configurationStamp.epoch)",
+                "\(request.configurationStamp.version)",
             ]
         case .timeoutNow(let epoch): ["timeout-now", "\(epoch)"]
-        case .handsOver(let waitedMs, let trouble): ["hands-over", "\(waitedMs)", trouble]
-        case .leads(let epoch, let byForce): ["leads", "\(epoch)"] + (byForce ? ["force"] : [])
-        case .members(let text): ["members", text]
-        case .standing: ["standing"]
-        case .record(let record): ["record", record.text]
+        case .announceHandover(let waitedMs, let trouble): ["hands-over", "\(waitedMs)", trouble]
+        case .announceLeader(let epoch, let byForce): ["leads", "\(epoch)"] + (byForce ? ["force"] : [])
+        case .memberList(let text): ["members", text]
+        case .peerStatus: ["standing"]
+        case .storeInSyncRecord(let record): ["record", record.text]
         }
     }
 
@@ -52,15 +52,15 @@ package enum ElectionRequest: Equatable, Sendable {
             self = .timeoutNow(epoch)
         case "hands-over" where words.count == 3:
             guard let waitedMs = UInt32(words[1]) else { return nil }
-            self = .handsOver(waitedMs: waitedMs, trouble: fields[2])
+            self = .announceHandover(waitedMs: waitedMs, trouble: fields[2])
         case "leads" where words.count == 2 || words.count == 3 && words[2] == "force":
             guard let epoch = Epoch(told: words[1]) else { return nil }
-            self = .leads(epoch, byForce: words.count == 3)
-        case "members" where words.count == 2: self = .members(words[1])
-        case "standing" where words.count == 1: self = .standing
+            self = .announceLeader(epoch, byForce: words.count == 3)
+        case "members" where words.count == 2: self = .memberList(words[1])
+        case "standing" where words.count == 1: self = .peerStatus
         case "record" where words.count == 2:
             guard let record = InSyncRecord(text: words[1]) else { return nil }
-            self = .record(record)
+            self = .storeInSyncRecord(record)
         default: return nil
         }
     }
@@ -87,7 +87,7 @@ extension VoteRequest.Kind {
 
 /// The wire format of a vote is one row of fields.
 extension VoteReply {
-    package var fields: [String?] { ["vote", isPreVote ? "pre" : "", "\(asked)", "\(epoch)", isGranted ? "granted" : ""] }
+    package var fields: [String?] { ["vote", isPreVote ? "pre" : "", "\(requestedEpoch)", "\(epoch)", isGranted ? "granted" : ""] }
 
     package init?(_ fields: [String?]) {
         let words = fields.map { $0 ?? "" }
@@ -100,8 +100,8 @@ extension VoteReply {
 extension PeerStatus {
     /// The wire format. A release without the `acknowledged` fields cannot parse the longer row, and treats the sender as unreachable.
     package var fields: [String?] {
-        ["standing", "\(id)", "\(epoch)", leads ? "leads" : follows ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]
-            + (acknowledged.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])
+        ["standing", "\(id)", "\(epoch)", isLeader ? "leads" : hasLeader ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]
+            + (acknowledgedLogEnd.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])
     }
 
     package init?(_ fields: [String?]) {

@@ -39,7 +39,7 @@ package enum MonitoringRequest: Equatable, Sendable {
         case ("sessions", 1, _): self = .sessions
         case ("pause", 2, _) where NodeID(words[1]) != nil: self = .pause(NodeID(words[1]))
         case ("resume", 1, _): self = .pause(nil)
-        case ("incident", 4, _) where Incident.shared.contains(words[2]) && words[1].utf8.count <= 32:
+        case ("incident", 4, _) where Incident.broadcastEvents.contains(words[2]) && words[1].utf8.count <= 32:
             self = .incident(time: words[1], what: words[2], details: words[3])
         default: return nil
         }

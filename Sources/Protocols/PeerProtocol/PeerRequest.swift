@@ -18,7 +18,7 @@ package enum PeerRequest: Equatable, Sendable {
         case .election(let request): request.fields
         case .kill(let request): request.fields
         case .monitoring(let request): request.fields
-        case .verify(let request): request.fields
+        case .verify(let request): request.wireFields
         }
     }
 

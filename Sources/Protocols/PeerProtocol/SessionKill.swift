@@ -20,24 +20,24 @@ package struct SessionKill: Equatable, Sendable {
     }
 
     /// Smaller connection IDs belong to the database's own connections.
-    package static let firstID: UInt32 = 1 << 31
+    package static let firstSessionID: UInt32 = 1 << 31
 
     /// A session's ID has the top bit set, then 8 bits of the node's ID and 23 bits of the session's number.
     package static func connectionID(node: NodeID, session: UInt64) -> UInt32 {
-        firstID | UInt32(node.rawValue & 0xff) << 23 | UInt32(truncatingIfNeeded: session) & 0x7f_ffff
+        firstSessionID | UInt32(node.rawValue & 0xff) << 23 | UInt32(truncatingIfNeeded: session) & 0x7f_ffff
     }
 
-    package let number: UInt32
-    package let isQuery: Bool
+    package let targetConnectionID: UInt32
+    package let killsQueryOnly: Bool
     /// Only a session of this account may be killed. Nil allows any session.
-    package let user: String?
+    package let restrictedToUser: String?
 
-    package init(_ number: UInt32, isQuery: Bool, by user: String?) { (self.number, self.isQuery, self.user) = (number, isQuery, user) }
+    package init(_ number: UInt32, isQuery: Bool, by user: String?) { (self.targetConnectionID, self.killsQueryOnly, self.restrictedToUser) = (number, isQuery, user) }
 
     /// The node that the session's client is connected to.
-    package var node: UInt32 { number >> 23 & 0xff }
+    package var targetNodeID: UInt32 { targetConnectionID >> 23 & 0xff }
 
-    var fields: [String?] { ["kill", "\(number)", isQuery ? "query" : "connection", user] }
+    var fields: [String?] { ["kill", "\(targetConnectionID)", killsQueryOnly ? "query" : "connection", restrictedToUser] }
 
     init?(_ fields: [String?]) {
         guard fields.count == 4, let number = fields[1].flatMap({ UInt32($0) }), let kind = fields[2] else { return nil }

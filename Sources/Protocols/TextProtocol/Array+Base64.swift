@@ -3,29 +3,29 @@ extension [UInt8] {
     mutating func append(base64 bytes: UnsafeRawBufferPointer) {
         var offset = 0
         while bytes.count - offset >= 3 {
-            appendDigits(UInt32(bytes[offset]) << 16 | UInt32(bytes[offset + 1]) << 8 | UInt32(bytes[offset + 2]), count: 4)
+            appendBase64Digits(UInt32(bytes[offset]) << 16 | UInt32(bytes[offset + 1]) << 8 | UInt32(bytes[offset + 2]), count: 4)
             offset += 3
         }
         switch bytes.count - offset {
         case 1:
-            appendDigits(UInt32(bytes[offset]) << 16, count: 2)
+            appendBase64Digits(UInt32(bytes[offset]) << 16, count: 2)
             append(ascii: "==")
         case 2:
-            appendDigits(UInt32(bytes[offset]) << 16 | UInt32(bytes[offset + 1]) << 8, count: 3)
+            appendBase64Digits(UInt32(bytes[offset]) << 16 | UInt32(bytes[offset + 1]) << 8, count: 3)
             append(ascii: "=")
         default: break
         }
     }
 
     /// Appends the first `count` of the four Base64 digits of a 24-bit group.
-    private mutating func appendDigits(_ group: UInt32, count: UInt32) {
+    private mutating func appendBase64Digits(_ group: UInt32, count: UInt32) {
         for index in 0..<count {
             let digit = UInt8(truncatingIfNeeded: group >> (18 - 6 * index)) & 0x3F
-            append(Self.digit(digit))
+            append(Self.base64Digit(digit))
         }
     }
 
-    private static func digit(_ value: UInt8) -> UInt8 {
+    private static func base64Digit(_ value: UInt8) -> UInt8 {
         switch value {
         case 0..<26: 0x41 + value
         case 26..<52: 0x61 + value - 26

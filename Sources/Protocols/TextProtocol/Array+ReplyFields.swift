@@ -3,7 +3,7 @@ package import ClusterModel
 /// Replies to the commands that return a single line.
 extension [ReplyField] {
     package static func pong(node: NodeID, role: String) -> [ReplyField] {
-        [.word("pong"), .number("node", UInt64(node.rawValue)), .text("role", role)]
+        [.bareKey("pong"), .number("node", UInt64(node.rawValue)), .text("role", role)]
     }
 
     /// `master` is the master's client address, or nil if no master is known.
@@ -16,13 +16,13 @@ extension [ReplyField] {
 
     package static func format(_ format: ReplyFormat) -> [ReplyField] { [.text("format", format.rawValue)] }
 
-    package static var bye: [ReplyField] { [.word("bye")] }
+    package static var bye: [ReplyField] { [.bareKey("bye")] }
 }
 
 extension ReplyError {
     /// Converts an error that another node sent as text. Returns nil if this node does not know its code.
     package init?(_ failure: ReplyFailure) {
         guard let code = UInt16(failure.code).map(Code.database) ?? ProtocolErrorCode(rawValue: failure.code).map(Code.node) else { return nil }
-        self.init(code: code, state: failure.state, message: failure.message)
+        self.init(code: code, state: failure.sqlState, message: failure.message)
     }
 }

@@ -65,7 +65,7 @@ extension [UInt8] {
         guard let gtid = position.gtid else { return append(0x2D) }
         append(decimal: UInt64(gtid.domain))
         append(0x2D)
-        append(decimal: UInt64(gtid.server))
+        append(decimal: UInt64(gtid.serverID))
         append(0x2D)
         append(decimal: gtid.sequence)
     }

@@ -4,12 +4,12 @@ package struct CommandHelp: Equatable, Sendable {
     package let name: String
     /// The syntax: `<x>` is a placeholder, and `[x]` is optional.
     package let usage: String
-    package let what: String
+    package let summary: String
 
     private init(_ usage: String, _ what: String) {
         self.name = String(usage.prefix { $0 != " " })
         self.usage = usage
-        self.what = what
+        self.summary = what
     }
 
     /// All client commands, in the order of `.help`.

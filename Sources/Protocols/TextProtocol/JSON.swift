@@ -7,7 +7,7 @@ enum JSON {
         for (index, field) in fields.enumerated() {
             if index > 0 { out.append(.comma) }
             switch field {
-            case .word(let word):
+            case .bareKey(let word):
                 append(name: word, to: &out)
                 out.append(ascii: "true")
             case .text(let name, let value):
@@ -24,12 +24,12 @@ enum JSON {
     /// Appends `,"warnings":…,"gtid":…}`.
     static func appendEnd(of fields: ResultEnd, to out: inout [UInt8]) {
         out.append(ascii: #","warnings":"#)
-        out.append(decimal: fields.warnings)
+        out.append(decimal: fields.warningCount)
         if let gtid = fields.position {
             out.append(ascii: #","gtid":"#)
             append(string: gtid.description, to: &out)
         }
-        if fields.more { out.append(ascii: #","more":1"#) }
+        if fields.hasMoreResults { out.append(ascii: #","more":1"#) }
         out.append(ascii: "}")
     }
 
@@ -41,7 +41,7 @@ enum JSON {
         case .node(let code): append(string: code.rawValue, to: &out)
         }
         out.append(ascii: #","state":"#)
-        append(string: error.state, to: &out)
+        append(string: error.sqlState, to: &out)
         out.append(ascii: #","message":"#)
         var message: [UInt8] = []
         message.append(oneLine: error.message)
@@ -49,7 +49,7 @@ enum JSON {
         out.append(ascii: "}")
     }
 
-    static func appendHead(_ columns: [Column], to out: inout [UInt8]) {
+    static func appendColumnHeader(_ columns: [Column], to out: inout [UInt8]) {
         out.append(ascii: #"{"columns":["#)
         for (index, column) in columns.enumerated() {
             out.append(ascii: index == 0 ? #"{"name":"# : #",{"name":"#)
@@ -77,10 +77,10 @@ enum JSON {
     }
 
     /// Returns the number of leading bytes of a partial value that can be encoded before the rest arrives.
-    static func wholeBytes(of bytes: UnsafeRawBufferPointer, as form: ColumnType.JSONForm) -> Int {
+    static func encodablePrefixLength(of bytes: UnsafeRawBufferPointer, as form: ColumnType.JSONForm) -> Int {
         switch form {
         case .number, .bits: 0
-        case .string: JSONText.wholeCharacters(of: bytes)
+        case .string: JSONText.completeUTF8Length(of: bytes)
         case .base64: bytes.count - bytes.count % 3
         }
     }

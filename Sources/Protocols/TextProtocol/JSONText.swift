@@ -15,7 +15,7 @@ package enum JSONText {
     }
 
     /// Returns the length of `bytes`, excluding an incomplete UTF-8 sequence at the end.
-    static func wholeCharacters(of bytes: UnsafeRawBufferPointer) -> Int {
+    static func completeUTF8Length(of bytes: UnsafeRawBufferPointer) -> Int {
         for back in 1...3 where back <= bytes.count {
             let byte = bytes[bytes.count - back]
             // Skip continuation bytes.
@@ -81,13 +81,13 @@ package enum JSONText {
 
     /// Appends a number with all its digits except leading zeros, which JSON forbids. Anything that is not a number is appended as a string.
     static func append(number bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
-        guard let start = significantStart(ofNumber: bytes) else { return append(string: bytes, to: &out) }
+        guard let start = firstSignificantDigit(ofNumber: bytes) else { return append(string: bytes, to: &out) }
         if bytes[0] == 0x2D { out.append(0x2D) }
         out.append(contentsOf: bytes[start...])
     }
 
     /// Returns the offset after the sign and leading zeros, or nil if `bytes` is not a number.
-    private static func significantStart(ofNumber bytes: UnsafeRawBufferPointer) -> Int? {
+    private static func firstSignificantDigit(ofNumber bytes: UnsafeRawBufferPointer) -> Int? {
         func digits(from offset: Int) -> Int {
             var end = offset
             while end < bytes.count, bytes[end].isDigit { end += 1 }

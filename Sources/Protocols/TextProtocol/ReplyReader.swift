@@ -45,7 +45,7 @@ package struct ReplyFailure: Equatable, Sendable {
     /// MariaDB's error number, or the node's symbolic error code.
     package let code: String
     /// The SQLSTATE.
-    package let state: String
+    package let sqlState: String
     package let message: [UInt8]
 
     /// Parses the text after `ERR `.
@@ -54,7 +54,7 @@ package struct ReplyFailure: Equatable, Sendable {
         let rest = text[code.endIndex...].dropFirst()
         let state = rest.prefix { $0 != .space }
         self.code = String(decoding: code, as: UTF8.self)
-        self.state = String(decoding: state, as: UTF8.self)
+        self.sqlState = String(decoding: state, as: UTF8.self)
         self.message = Array(rest[state.endIndex...].dropFirst())
     }
 }
@@ -73,36 +73,36 @@ package struct ReplyReader: Sendable {
     package let lineBytesMax: Int
 
     private var buffer: [UInt8] = []
-    private var head = 0
-    private var searched = 0
-    private var isInRows = false
+    private var readOffset = 0
+    private var searchOffset = 0
+    private var isReadingRows = false
 
     package init(lineBytesMax: Int) { self.lineBytesMax = lineBytesMax }
 
     /// Whether the input could end here without truncating a reply.
-    package var isAtBoundary: Bool { head == buffer.count && !isInRows }
+    package var isBetweenReplies: Bool { readOffset == buffer.count && !isReadingRows }
 
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
-        if head > 0, head >= buffer.count - head {
-            buffer = Array(buffer[head...])
-            searched -= head
-            head = 0
+        if readOffset > 0, readOffset >= buffer.count - readOffset {
+            buffer = Array(buffer[readOffset...])
+            searchOffset -= readOffset
+            readOffset = 0
         }
         buffer.append(contentsOf: bytes)
     }
 
     /// Returns the next event, or nil if more bytes are needed.
     package mutating func next() throws(ReplyReadError) -> ReplyEvent? {
-        guard let end = buffer.withUnsafeBytes({ $0.firstLineFeed(from: searched) }) else {
-            searched = buffer.count
-            guard buffer.count - head <= lineBytesMax else { throw .lineTooLong }
+        guard let end = buffer.withUnsafeBytes({ $0.firstLineFeed(from: searchOffset) }) else {
+            searchOffset = buffer.count
+            guard buffer.count - readOffset <= lineBytesMax else { throw .lineTooLong }
             return nil
         }
-        let line = buffer[head..<end]
-        head = end + 1
-        searched = head
+        let line = buffer[readOffset..<end]
+        readOffset = end + 1
+        searchOffset = readOffset
         guard line.count <= lineBytesMax else { throw .lineTooLong }
-        return isInRows ? rowEvent(line) : try replyEvent(line)
+        return isReadingRows ? rowEvent(line) : try replyEvent(line)
     }
 
     private mutating func replyEvent(_ line: ArraySlice<UInt8>) throws(ReplyReadError) -> ReplyEvent {
@@ -110,18 +110,18 @@ package struct ReplyReader: Sendable {
         if line.starts(withASCII: "OK ") { return .ok(ReplyPairs(line.dropFirst(3))) }
         if line.starts(withASCII: "ERR ") { return .error(ReplyFailure(line.dropFirst(4))) }
         guard line.starts(withASCII: "ROWS ") else { throw .unintelligible(Array(line.prefix(80))) }
-        isInRows = true
-        return .columns(Self.values(line.dropFirst(5)).map { $0 ?? [] })
+        isReadingRows = true
+        return .columns(Self.parseRowValues(line.dropFirst(5)).map { $0 ?? [] })
     }
 
     private mutating func rowEvent(_ line: ArraySlice<UInt8>) -> ReplyEvent {
-        guard line.starts(withASCII: "\\.") else { return .row(Self.values(line)) }
-        isInRows = false
+        guard line.starts(withASCII: "\\.") else { return .row(Self.parseRowValues(line)) }
+        isReadingRows = false
         if line.starts(withASCII: "\\. ERR ") { return .endError(ReplyFailure(line.dropFirst(7))) }
         return .end(ReplyPairs(line.dropFirst(2)))
     }
 
-    private static func values(_ line: ArraySlice<UInt8>) -> [[UInt8]?] {
+    private static func parseRowValues(_ line: ArraySlice<UInt8>) -> [[UInt8]?] {
         line.split(separator: .tab, omittingEmptySubsequences: false).map(TSV.unescaped)
     }
 }

@@ -7,17 +7,17 @@ package struct ReplyWriter: Sendable {
     package init(format: ReplyFormat = .tsv) { self.format = format }
 
     /// Writes the `OK` reply to a statement that has no result set.
-    package func ok(_ fields: ResultEnd, into out: inout [UInt8]) {
+    package func writeOK(_ fields: ResultEnd, into out: inout [UInt8]) {
         switch format {
         case .tsv:
             out.append(ascii: "OK affected=")
-            out.append(decimal: fields.affected)
+            out.append(decimal: fields.affectedRows)
             out.append(ascii: " insert_id=")
             out.append(decimal: fields.insertID)
             TSV.appendEnd(of: fields, to: &out)
         case .json:
             out.append(ascii: #"{"ok":{"affected":"#)
-            out.append(decimal: fields.affected)
+            out.append(decimal: fields.affectedRows)
             out.append(ascii: #","insert_id":"#)
             out.append(decimal: fields.insertID)
             JSON.appendEnd(of: fields, to: &out)
@@ -26,14 +26,14 @@ package struct ReplyWriter: Sendable {
     }
 
     /// Writes the `OK` reply to a command. Without fields, the reply is a bare `OK`.
-    package func ok(_ fields: [ReplyField], into out: inout [UInt8]) {
+    package func writeOK(_ fields: [ReplyField], into out: inout [UInt8]) {
         switch format {
         case .tsv: TSV.appendOK(fields, to: &out)
         case .json: JSON.appendOK(fields, to: &out)
         }
     }
 
-    package func error(_ error: ReplyError, into out: inout [UInt8]) {
+    package func writeError(_ error: ReplyError, into out: inout [UInt8]) {
         switch format {
         case .tsv: TSV.append(error, to: &out)
         case .json:
@@ -44,7 +44,7 @@ package struct ReplyWriter: Sendable {
     }
 
     /// Call this only between rows.
-    package func rowsFailed(_ error: ReplyError, into out: inout [UInt8]) {
+    package func endRowsWithError(_ error: ReplyError, into out: inout [UInt8]) {
         switch format {
         case .tsv:
             out.append(ascii: "\\. ")
@@ -57,7 +57,7 @@ package struct ReplyWriter: Sendable {
     }
 
     /// Writes the header of a result set. Use the returned writer to finish the result set before writing any other reply.
-    package func rows(_ columns: [Column], into out: inout [UInt8]) -> RowsWriter {
+    package func beginRows(_ columns: [Column], into out: inout [UInt8]) -> RowsWriter {
         RowsWriter(format: format, columns: columns, into: &out)
     }
 

@@ -9,9 +9,9 @@ package struct RequestReader: Sendable {
 
     private var buffer: [UInt8] = []
     /// The offset of the first unread byte in `buffer`.
-    private var head = 0
+    private var readOffset = 0
     /// There is no line feed between `readOffset` and this offset, so those bytes need not be searched again.
-    private var searched = 0
+    private var searchOffset = 0
     private var state = State.line
 
     private enum State: Sendable {
@@ -23,7 +23,7 @@ package struct RequestReader: Sendable {
         /// Discarding the rest of an oversized body. The buffer is empty.
         case skippingBody(bytes: UInt64)
         /// After `.link`: bytes are buffered for `drainRemainingBytes` and not parsed.
-        case handedOver
+        case switchedToLink
         /// After a fatal error or the end of input.
         case closed
     }
@@ -31,7 +31,7 @@ package struct RequestReader: Sendable {
     package init(lineBytesMax: Int) { self.lineBytesMax = lineBytesMax }
 
     /// The number of buffered bytes that have not been returned in a request yet.
-    package var unreadBytes: Int { buffer.count - head }
+    package var unreadBytes: Int { buffer.count - readOffset }
 
     /// Whether the input so far ends at a request boundary.
     package var isBetweenRequests: Bool { if case .line = state { unreadBytes == 0 } else { false } }
@@ -39,15 +39,15 @@ package struct RequestReader: Sendable {
     /// Adds bytes received from the client. Call `next` until it returns nil before adding more, so that the buffer stays small.
     package mutating func append(_ bytes: UnsafeRawBufferPointer) {
         switch state {
-        case .line, .body, .handedOver: store(bytes)
+        case .line, .body, .switchedToLink: appendToBuffer(bytes)
         case .skippingLine:
             guard let lineFeed = bytes.firstLineFeed(from: 0) else { return }
             state = .line
-            store(bytes.slice(lineFeed + 1..<bytes.count))
+            appendToBuffer(bytes.slice(lineFeed + 1..<bytes.count))
         case .skippingBody(let left):
             let skipped = Int(min(left, UInt64(bytes.count)))
             skipBody(left - UInt64(skipped))
-            store(bytes.slice(skipped..<bytes.count))
+            appendToBuffer(bytes.slice(skipped..<bytes.count))
         case .closed: break
         }
     }
@@ -57,7 +57,7 @@ package struct RequestReader: Sendable {
         while true {
             switch state {
             case .line:
-                guard let end = findLineFeed() else { return cutLongLine() }
+                guard let end = findLineFeed() else { return rejectLineIfTooLong() }
                 if let request = readLine(to: end, next: end + 1) { return request }
             case .body(let bytes, let skipped):
                 switch readBody(bytes, skipped: skipped) {
@@ -67,7 +67,7 @@ package struct RequestReader: Sendable {
                 case .skipped: continue
                 case .request(let request): return request
                 }
-            case .skippingLine, .skippingBody, .handedOver, .closed:
+            case .skippingLine, .skippingBody, .switchedToLink, .closed:
                 compact()
                 return nil
             }
@@ -75,69 +75,69 @@ package struct RequestReader: Sendable {
     }
 
     /// Discards the incomplete request and skips its remainder as it arrives. Returns false if there is none. Call after `next` returns nil.
-    package mutating func dropUnfinished() -> Bool {
+    package mutating func discardPartialRequest() -> Bool {
         switch state {
         case .line where unreadBytes > 0:
             advance(to: buffer.count)
             state = .skippingLine
         case .body(let bytes, skipped: false):
             let held = min(bytes, unreadBytes)
-            advance(to: head + held)
+            advance(to: readOffset + held)
             skipBody(UInt64(bytes - held))
-        case .line, .body, .skippingLine, .skippingBody, .handedOver, .closed: return false
+        case .line, .body, .skippingLine, .skippingBody, .switchedToLink, .closed: return false
         }
         compact()
         return true
     }
 
     /// Ends the input and returns a final request that lacks its line ending, if there is one. Call after `next` returns nil.
-    package mutating func ended() -> Request? {
+    package mutating func finishInput() -> Request? {
         defer { close() }
         if case .line = state, let request = readLine(to: buffer.count, next: buffer.count) { return request }
         guard case .body(let bytes, skipped: false) = state else { return nil }
         // A trailing carriage return is the first half of a CRLF.
         if unreadBytes == bytes || (unreadBytes == bytes + 1 && buffer.last == .carriageReturn) {
-            return .sql(consume(head..<head + bytes, next: buffer.count))
+            return .sql(consume(readOffset..<readOffset + bytes, next: buffer.count))
         }
         return .malformed(code: .badRequest, message: "the input ended after \(unreadBytes) of the \(bytes) bytes of .sql; it was not run")
     }
 
     /// Removes and returns the bytes that followed the `.link` line.
     package mutating func drainRemainingBytes() -> [UInt8] {
-        consume(head..<buffer.count, next: buffer.count)
+        consume(readOffset..<buffer.count, next: buffer.count)
     }
 }
 
 // MARK: Lines
 extension RequestReader {
     private mutating func findLineFeed() -> Int? {
-        let found = buffer.withUnsafeBytes { $0.firstLineFeed(from: searched) }
-        searched = found ?? buffer.count
+        let found = buffer.withUnsafeBytes { $0.firstLineFeed(from: searchOffset) }
+        searchOffset = found ?? buffer.count
         return found
     }
 
     /// Parses the line `readOffset..<end`. Returns nil for a blank line, or for a `.sql` header whose body is still to be read.
     private mutating func readLine(to end: Int, next: Int) -> Request? {
         var end = end
-        if end > head, buffer[end - 1] == .carriageReturn { end -= 1 }
-        guard end - head <= lineBytesMax else {
+        if end > readOffset, buffer[end - 1] == .carriageReturn { end -= 1 }
+        guard end - readOffset <= lineBytesMax else {
             advance(to: next)
-            return tooLong()
+            return lineTooLongError()
         }
-        guard let first = buffer[head..<end].first(where: { !$0.isBlank }) else {
+        guard let first = buffer[readOffset..<end].first(where: { !$0.isBlank }) else {
             advance(to: next)
             return nil
         }
-        guard first == .dot, buffer[head] == .dot else {
-            if Self.isHTTP(buffer[head..<end]) {
+        guard first == .dot, buffer[readOffset] == .dot else {
+            if Self.isHTTP(buffer[readOffset..<end]) {
                 close()
                 return .fatal(code: .badRequest, message: "this port does not serve HTTP; closing the connection")
             }
-            return .sql(consume(head..<end, next: next))
+            return .sql(consume(readOffset..<end, next: next))
         }
-        let line = DotCommandLine(buffer[head..<end])
+        let line = DotCommandLine(buffer[readOffset..<end])
         advance(to: next)
-        return perform(line)
+        return handleDotCommand(line)
     }
 
     /// Detects a line like `POST /path HTTP/1.1`. Any web page can make a browser send one to a local port, with SQL in the following lines.
@@ -148,10 +148,10 @@ extension RequestReader {
 
     private static let httpVersion = Array(" HTTP/1.".utf8)
 
-    private mutating func perform(_ line: DotCommandLine) -> Request? {
+    private mutating func handleDotCommand(_ line: DotCommandLine) -> Request? {
         switch line {
         case .command(let command):
-            if case .link = command { state = .handedOver }
+            if case .link = command { state = .switchedToLink }
             return .command(command)
         case .malformed(let code, let message):
             return .malformed(code: code, message: message)
@@ -161,14 +161,14 @@ extension RequestReader {
                 return nil
             }
             let skipped = Int(min(bytes, UInt64(unreadBytes)))
-            advance(to: head + skipped)
+            advance(to: readOffset + skipped)
             skipBody(bytes - UInt64(skipped))
-            return tooLong()
+            return lineTooLongError()
         }
     }
 
     /// Handles a line that has no line feed yet. Returns an error if it is already too long, and nil otherwise.
-    private mutating func cutLongLine() -> Request? {
+    private mutating func rejectLineIfTooLong() -> Request? {
         // One extra byte may be the carriage return of a CRLF.
         let isLong = unreadBytes > lineBytesMax + 1 || (unreadBytes == lineBytesMax + 1 && buffer.last != .carriageReturn)
         guard isLong else {
@@ -178,26 +178,26 @@ extension RequestReader {
         advance(to: buffer.count)
         compact()
         state = .skippingLine
-        return tooLong()
+        return lineTooLongError()
     }
 
-    private func tooLong() -> Request {
+    private func lineTooLongError() -> Request {
         .malformed(code: .lineTooLong, message: "a request is at most \(lineBytesMax) bytes long here; this one was skipped, send it in parts")
     }
 }
 
 // MARK: Bodies of `.sql`
 extension RequestReader {
-    private enum Body {
+    private enum BodyReadResult {
         case incomplete
         /// The end of a skipped body, whose error was already returned.
         case skipped
         case request(Request)
     }
 
-    private mutating func readBody(_ bytes: Int, skipped: Bool) -> Body {
+    private mutating func readBody(_ bytes: Int, skipped: Bool) -> BodyReadResult {
         guard unreadBytes > bytes else { return .incomplete }
-        var end = head + bytes
+        var end = readOffset + bytes
         if buffer[end] == .carriageReturn {
             end += 1
             guard end < buffer.count else { return .incomplete }
@@ -208,7 +208,7 @@ extension RequestReader {
                 .fatal(code: .badRequest, message: "no line break follows the .sql body, so its byte count is wrong; closing the connection"))
         }
         state = .line
-        guard skipped else { return .request(.sql(consume(head..<head + bytes, next: end + 1))) }
+        guard skipped else { return .request(.sql(consume(readOffset..<readOffset + bytes, next: end + 1))) }
         advance(to: end + 1)
         return .skipped
     }
@@ -220,14 +220,14 @@ extension RequestReader {
 
 // MARK: Buffer
 extension RequestReader {
-    private mutating func store(_ bytes: UnsafeRawBufferPointer) {
+    private mutating func appendToBuffer(_ bytes: UnsafeRawBufferPointer) {
         compact()
         buffer.append(contentsOf: bytes)
     }
 
     private mutating func advance(to next: Int) {
-        head = next
-        searched = next
+        readOffset = next
+        searchOffset = next
     }
 
     /// Consumes and returns the bytes in `range`. Avoids a copy if the buffer contains nothing else.
@@ -245,10 +245,10 @@ extension RequestReader {
 
     /// Frees the consumed bytes once they are at least as many as the unread ones, which amortizes the cost of the copy.
     private mutating func compact() {
-        guard head > 0, head >= unreadBytes else { return }
-        buffer = Array(buffer[head...])
-        searched -= head
-        head = 0
+        guard readOffset > 0, readOffset >= unreadBytes else { return }
+        buffer = Array(buffer[readOffset...])
+        searchOffset -= readOffset
+        readOffset = 0
     }
 
     private mutating func close() {

@@ -5,38 +5,38 @@ package import ClusterModel
 /// Stores only the column types, so a result of any size can be streamed.
 package struct RowsWriter: Sendable {
     /// The number of rows written so far.
-    package private(set) var rows: UInt64 = 0
+    package private(set) var rowCount: UInt64 = 0
 
     private let format: ReplyFormat
-    private let forms: [ColumnType.JSONForm]
+    private let jsonForms: [ColumnType.JSONForm]
     private var field = 0
     /// The trailing bytes of a chunked JSON value that cannot be encoded until the next chunk arrives.
-    private var pending: [UInt8] = []
+    private var unencodedTail: [UInt8] = []
 
     init(format: ReplyFormat, columns: [Column], into out: inout [UInt8]) {
         self.format = format
-        self.forms = columns.map(\.type.jsonForm)
+        self.jsonForms = columns.map(\.type.jsonForm)
         switch format {
-        case .tsv: TSV.appendHead(columns, to: &out)
-        case .json: JSON.appendHead(columns, to: &out)
+        case .tsv: TSV.appendColumnHeader(columns, to: &out)
+        case .json: JSON.appendColumnHeader(columns, to: &out)
         }
     }
 
     package mutating func beginRow(into out: inout [UInt8]) {
         field = 0
-        if format == .json { out.append(ascii: rows == 0 ? "[" : ",[") }
+        if format == .json { out.append(ascii: rowCount == 0 ? "[" : ",[") }
     }
 
     /// Writes the next column's value, given in MariaDB's text protocol format. Nil represents NULL.
     package mutating func field(_ bytes: UnsafeRawBufferPointer?, into out: inout [UInt8]) {
-        precondition(field < forms.count, "a row has a field for each column")
+        precondition(field < jsonForms.count, "a row has a field for each column")
         switch format {
         case .tsv:
             if field > 0 { out.append(.tab) }
             TSV.append(bytes, to: &out)
         case .json:
             if field > 0 { out.append(.comma) }
-            JSON.append(bytes, as: forms[field], to: &out)
+            JSON.append(bytes, as: jsonForms[field], to: &out)
         }
         field += 1
     }
@@ -45,36 +45,36 @@ package struct RowsWriter: Sendable {
 
     /// Starts a value that is written in chunks with `appendFieldChunk` and finished with `endField`.
     package mutating func beginField(into out: inout [UInt8]) {
-        precondition(field < forms.count, "a row has a field for each column")
+        precondition(field < jsonForms.count, "a row has a field for each column")
         switch format {
         case .tsv: if field > 0 { out.append(.tab) }
         case .json:
             if field > 0 { out.append(.comma) }
-            if forms[field].isQuoted { out.append(.quote) }
+            if jsonForms[field].isQuoted { out.append(.quote) }
         }
     }
 
-    package mutating func part(_ bytes: UnsafeRawBufferPointer, into out: inout [UInt8]) {
+    package mutating func appendFieldChunk(_ bytes: UnsafeRawBufferPointer, into out: inout [UInt8]) {
         guard format == .json else { return TSV.append(bytes, to: &out) }
-        pending.append(contentsOf: bytes)
-        let whole = pending.withUnsafeBytes { JSON.wholeBytes(of: $0, as: forms[field]) }
-        pending.withUnsafeBytes { JSON.append(part: $0.slice(0..<whole), as: forms[field], to: &out) }
-        pending.removeFirst(whole)
+        unencodedTail.append(contentsOf: bytes)
+        let whole = unencodedTail.withUnsafeBytes { JSON.encodablePrefixLength(of: $0, as: jsonForms[field]) }
+        unencodedTail.withUnsafeBytes { JSON.append(part: $0.slice(0..<whole), as: jsonForms[field], to: &out) }
+        unencodedTail.removeFirst(whole)
     }
 
     package mutating func endField(into out: inout [UInt8]) {
         if format == .json {
-            let form = forms[field]
-            pending.withUnsafeBytes { form.isQuoted ? JSON.append(part: $0, as: form, to: &out) : JSON.append($0, as: form, to: &out) }
+            let form = jsonForms[field]
+            unencodedTail.withUnsafeBytes { form.isQuoted ? JSON.append(part: $0, as: form, to: &out) : JSON.append($0, as: form, to: &out) }
             if form.isQuoted { out.append(.quote) }
-            pending = []
+            unencodedTail = []
         }
         field += 1
     }
 
     package mutating func endRow(into out: inout [UInt8]) {
-        precondition(field == forms.count, "a row has a field for each column")
-        rows += 1
+        precondition(field == jsonForms.count, "a row has a field for each column")
+        rowCount += 1
         switch format {
         case .tsv: out.append(.lineFeed)
         case .json: out.append(ascii: "]")
@@ -86,16 +86,16 @@ package struct RowsWriter: Sendable {
         switch format {
         case .tsv:
             out.append(ascii: "\\. rows=")
-            out.append(decimal: rows)
+            out.append(decimal: rowCount)
             TSV.appendEnd(of: fields, to: &out)
         case .json:
             out.append(ascii: #"],"end":{"rows":"#)
-            out.append(decimal: rows)
+            out.append(decimal: rowCount)
             JSON.appendEnd(of: fields, to: &out)
             out.append(ascii: "}\n")
         }
     }
 
     /// The last row must be complete.
-    package func failed(_ error: ReplyError, into out: inout [UInt8]) { ReplyWriter(format: format).rowsFailed(error, into: &out) }
+    package func endWithError(_ error: ReplyError, into out: inout [UInt8]) { ReplyWriter(format: format).endRowsWithError(error, into: &out) }
 }

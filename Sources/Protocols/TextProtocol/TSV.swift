@@ -7,7 +7,7 @@ package enum TSV {
         for field in fields {
             out.append(.space)
             switch field {
-            case .word(let word): append(value: word, to: &out)
+            case .bareKey(let word): append(value: word, to: &out)
             case .text(let name, let value):
                 out.append(text: name)
                 out.append(ascii: "=")
@@ -24,12 +24,12 @@ package enum TSV {
     /// Appends ` warnings=… gtid=…` and the line ending.
     static func appendEnd(of fields: ResultEnd, to out: inout [UInt8]) {
         out.append(ascii: " warnings=")
-        out.append(decimal: fields.warnings)
+        out.append(decimal: fields.warningCount)
         if let gtid = fields.position {
             out.append(ascii: " gtid=")
             out.append(gtid)
         }
-        if fields.more { out.append(ascii: " more=1") }
+        if fields.hasMoreResults { out.append(ascii: " more=1") }
         out.append(.lineFeed)
     }
 
@@ -40,13 +40,13 @@ package enum TSV {
         case .node(let code): out.append(text: code.rawValue)
         }
         out.append(.space)
-        append(value: error.state, to: &out)
+        append(value: error.sqlState, to: &out)
         out.append(.space)
         out.append(oneLine: error.message)
         out.append(.lineFeed)
     }
 
-    static func appendHead(_ columns: [Column], to out: inout [UInt8]) {
+    static func appendColumnHeader(_ columns: [Column], to out: inout [UInt8]) {
         out.append(ascii: "ROWS ")
         for (index, column) in columns.enumerated() {
             if index > 0 { out.append(.tab) }
@@ -59,19 +59,19 @@ package enum TSV {
     package static func append(_ bytes: UnsafeRawBufferPointer?, to out: inout [UInt8]) {
         guard let bytes else { return out.append(ascii: "\\N") }
         var special: UInt8 = 0
-        for byte in bytes { special |= isSpecial(byte) ? 1 : 0 }
+        for byte in bytes { special |= needsEscaping(byte) ? 1 : 0 }
         guard special != 0 else { return out.append(contentsOf: bytes) }
         appendEscaped(bytes, to: &out)
     }
 
     @inline(__always)
-    private static func isSpecial(_ byte: UInt8) -> Bool {
+    private static func needsEscaping(_ byte: UInt8) -> Bool {
         byte == .tab || byte == .lineFeed || byte == .carriageReturn || byte == 0 || byte == .backslash
     }
 
     private static func appendEscaped(_ bytes: UnsafeRawBufferPointer, to out: inout [UInt8]) {
         var clean = 0
-        for (offset, byte) in bytes.enumerated() where isSpecial(byte) {
+        for (offset, byte) in bytes.enumerated() where needsEscaping(byte) {
             out.append(contentsOf: bytes[clean..<offset])
             clean = offset + 1
             switch byte {
@@ -103,13 +103,13 @@ package enum TSV {
                 escaped = true
                 continue
             }
-            bytes.append(escaped ? meaning(ofEscaped: byte) : byte)
+            bytes.append(escaped ? unescapedByte(ofEscaped: byte) : byte)
             escaped = false
         }
         return bytes
     }
 
-    private static func meaning(ofEscaped byte: UInt8) -> UInt8 {
+    private static func unescapedByte(ofEscaped byte: UInt8) -> UInt8 {
         switch byte {
         case 0x74: .tab
         case 0x6E: .lineFeed

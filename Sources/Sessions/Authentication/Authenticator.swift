@@ -8,16 +8,16 @@ package import NodeCore
 /// Authenticates the clients of one event loop against the database's accounts, and caches recent logins.
 package final class Authenticator {
     /// A client must log in within this time. Sending data does not extend it.
-    package static let loginMs = 10_000
+    package static let loginTimeoutMs = 10_000
 
     let node: NodeView
-    let slots: ClientSlots
-    let logins: any LoginService
+    let clientSlots: ClientSlots
+    let loginService: any LoginService
     let pool: ConnectionPool
-    private let lookups: ControlConnection
-    private let rights: PrivilegeGeneration
+    private let lookupConnection: ControlConnection
+    private let privilegeGeneration: PrivilegeGeneration
     private let relayedLogins: RelayedLogins
-    private var accounts = AccountCache()
+    private var accountCache = AccountCache()
     private var recentLogins = LoginCache()
 
     /// - Parameter lookups: a connection of the node's administrator account.
@@ -25,50 +25,50 @@ package final class Authenticator {
         _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection,
         rights: PrivilegeGeneration
     ) {
-        (self.node, self.slots, self.logins, self.pool, self.lookups, self.rights) = (node, slots, logins, pool, lookups, rights)
+        (self.node, self.clientSlots, self.loginService, self.pool, self.lookupConnection, self.privilegeGeneration) = (node, slots, logins, pool, lookups, rights)
         relayedLogins = RelayedLogins(node.loop)
     }
 
     /// Runs a short statement with a fresh login of the account, outside the client pool.
     package func query(_ sql: String, as account: DatabaseAccount?, done: @escaping (Result<DatabaseError?, PoolError>) -> Void) {
-        node.ask({ [logins] in logins.query(sql, as: account, done: $0) }, done: done)
+        node.callOnNodeLoop({ [loginService] in loginService.query(sql, as: account, done: $0) }, done: done)
     }
 
     /// Returns the account with its password hash, if the database accepted the same login a moment ago.
-    func cachedLogin(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: NegotiatedTLS?) -> DatabaseAccount? {
-        let age = rights.value
-        guard node.facts.notReady == nil, let entries = accounts.find(account.user, age: age), let response else { return nil }
-        guard let hash = response.passwordHash(by: entries.hashes) else {
+    func cachedLogin(_ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?) -> DatabaseAccount? {
+        let age = privilegeGeneration.value
+        guard node.facts.notReadyError == nil, let entries = accountCache.cachedEntries(account.user, age: age), let response else { return nil }
+        guard let hash = response.passwordHash(by: entries.passwordHashes) else {
             // Recording the failure sends later logins through the rate limiter. Otherwise the cache would allow unlimited password guesses.
-            slots.recordWrongPassword()
+            clientSlots.recordWrongPassword()
             return nil
         }
         var account = account.with(passwordHash: hash)
-        if entries.wantsTLS { account.agreement = agreement }
+        if entries.requiresTLS { account.negotiatedTLS = agreement }
         return recentLogins.contains(account, age: age, nowMs: EventLoop.nowMs()) ? account : nil
     }
 
     /// Adds the password hash to the account if the client's response is right, and the TLS parameters if the account requires TLS.
     /// Without the hash, the database must challenge the client itself.
-    func complete(_ account: DatabaseAccount, _ response: NativeAnswer?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void) {
+    func completeCredentials(_ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void) {
         let response = response.flatMap { $0.answer.isEmpty ? nil : $0 }
         guard response != nil || agreement != nil else { return done(account) }
         func completed(by entries: AccountEntries) -> DatabaseAccount {
             var account = account
-            if entries.wantsTLS { account.agreement = agreement }
-            return response?.passwordHash(by: entries.hashes).map(account.with(passwordHash:)) ?? account
+            if entries.requiresTLS { account.negotiatedTLS = agreement }
+            return response?.passwordHash(by: entries.passwordHashes).map(account.with(passwordHash:)) ?? account
         }
-        if let known = accounts.find(account.user, age: rights.value).map(completed), known.passwordHash != nil { return done(known) }
+        if let known = accountCache.cachedEntries(account.user, age: privilegeGeneration.value).map(completed), known.passwordHash != nil { return done(known) }
         findEntries(of: account.user) { done($0.map(completed) ?? account) }
     }
 
     /// Calls `done` with nil if the database does not answer.
     func findEntries(of user: String, done: @escaping (AccountEntries?) -> Void) {
-        let age = rights.value
-        lookups.query("SELECT Priv FROM mysql.global_priv WHERE User=\(SQLText.literal(Array(user.utf8)))") { [self] result in
+        let age = privilegeGeneration.value
+        lookupConnection.query("SELECT Priv FROM mysql.global_priv WHERE User=\(SQLText.hexLiteral(Array(user.utf8)))") { [self] result in
             guard case .success(let found) = result else { return done(nil) }
             let entries = AccountEntries(found.rows.compactMap { $0.first.flatMap { $0 } })
-            accounts.note(entries, of: user, age: age)
+            accountCache.store(entries, of: user, age: age)
             done(entries)
         }
     }
@@ -76,29 +76,29 @@ package final class Authenticator {
     /// Logs in to the database. Without a password hash, the database's challenges are relayed to the client.
     ///
     /// - Parameter evict: must disconnect the client. It is called if the client waits too long for its turn, or keeps other logins waiting.
-    func prove(
+    func logInToDatabase(
         _ account: DatabaseAccount, _ relay: any LoginRelay, evict: @escaping (_ hasBegun: Bool) -> Void,
         done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
     ) {
-        let age = rights.value
+        let age = privilegeGeneration.value
         let finish: (Result<VerifiedLogin, PoolError>) -> Void = { [self] result in
-            if case .success(let login) = result { recentLogins.note(login, of: account, age: age, nowMs: EventLoop.nowMs()) }
+            if case .success(let login) = result { recentLogins.store(login, of: account, age: age, nowMs: EventLoop.nowMs()) }
             done(result)
         }
         guard account.passwordHash == nil else { return pool.logIn(account, nil, done: finish) }
-        let runningMax = node.facts.settings.pool.connectionsMax / RelayedLogins.poolShare / slots.loops
+        let runningMax = node.facts.settings.pool.connectionsMax / RelayedLogins.poolSizeDivisor / clientSlots.loopCount
         let begin = { [self] in
             pool.logIn(account, relay) { [self] result in
-                relayedLogins.leave(relay)
+                relayedLogins.releaseSlot(relay)
                 finish(result)
             }
         }
-        relayedLogins.enter(relay, slotsMax: runningMax, begin: begin, evict: evict)
+        relayedLogins.enqueue(relay, slotsMax: runningMax, begin: begin, evict: evict)
     }
 
     /// Converts a pool error for the client. If the node is not ready, the error gives that reason, because the database itself may be up.
     func loginError(_ error: PoolError) -> ReplyError {
-        guard case .databaseDown = error, let reason = node.facts.notReady else { return error.reply }
-        return ReplyError(.databaseDown, "no client can log in now: \(reason.text)")
+        guard case .databaseDown = error, let reason = node.facts.notReadyError else { return error.reply }
+        return ReplyError(.databaseDown, "no client can log in now: \(reason.messageText)")
     }
 }

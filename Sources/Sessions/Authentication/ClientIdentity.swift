@@ -38,13 +38,13 @@ package enum AuthMethod: Equatable, Sendable {
 package final class ClientIdentity {
     package typealias Done = (ReplyError?) -> Void
 
-    private static let retryMs = 50
-    private static let penaltyMs = 500
+    private static let retryDelayMs = 50
+    private static let wrongPasswordDelayMs = 500
 
-    package let number: UInt64
+    package let clientNumber: UInt64
     /// The client's address is stored at the start, because it cannot be read from a broken connection.
     package let host: PeerHost, remoteAddress: String?
-    package var method = AuthMethod.account
+    package var authMethod = AuthMethod.account
     /// Nil if the client's statements run as the node's shared client account.
     package private(set) var account: DatabaseAccount?
     package private(set) var isLoggedIn = false { didSet { if oldValue { anonymousSinceMs = EventLoop.nowMs() } } }
@@ -56,21 +56,21 @@ package final class ClientIdentity {
     private var peer: (any ClientPeer)?
     /// The account that the client keeps if a change of user fails.
     private var formerAccount: DatabaseAccount?
-    private var hasFailed = false
+    private var hasFailedLogin = false
     private var anonymousSinceMs = EventLoop.nowMs()
 
     package init(_ authenticator: Authenticator, _ peer: any ClientPeer) {
         (self.authenticator, self.peer, host, remoteAddress) = (authenticator, peer, peer.host, peer.remoteAddress)
-        number = authenticator.slots.nextClientNumber()
+        clientNumber = authenticator.clientSlots.nextClientNumber()
     }
 
     private var node: NodeView { authenticator.node }
     package var isConnected: Bool { peer != nil }
-    package var agreement: NegotiatedTLS? { peer?.transport?.agreement }
+    package var negotiatedTLS: NegotiatedTLS? { peer?.transport?.negotiatedTLS }
 
     /// Whether the client may do everything without an account.
     package var isOperator: Bool {
-        switch method {
+        switch authMethod {
         case .account: false
         case .dataDirectory, .clusterSecret: true
         // Checked every time, because a configuration reload may have changed `tls.operators`.
@@ -78,13 +78,13 @@ package final class ClientIdentity {
         }
     }
 
-    package var isAllowed: Bool { isLoggedIn || isOperator || node.facts.settings.authentication == .none }
-    package var isOverdue: Bool { !isAllowed && EventLoop.nowMs() - anonymousSinceMs > Authenticator.loginMs }
+    package var maySendRequests: Bool { isLoggedIn || isOperator || node.facts.settings.authentication == .none }
+    package var isLoginOverdue: Bool { !maySendRequests && EventLoop.nowMs() - anonymousSinceMs > Authenticator.loginTimeoutMs }
 
     /// The client as the audit log names it.
     package var auditName: String {
-        let origin = agreement == nil ? "\(host)" : "\(host) by TLS"
-        return switch method {
+        let origin = negotiatedTLS == nil ? "\(host)" : "\(host) by TLS"
+        return switch authMethod {
         case .dataDirectory: "the node's own machine, by its data folder"
         case .clusterSecret: "who knows the cluster's secret, from \(origin)"
         case .certificate(let name): "who has the certificate of \(name), from \(origin)"
@@ -94,7 +94,7 @@ package final class ClientIdentity {
 
     package func disconnected() {
         (peer, boundConnection) = (nil, nil)
-        if isLoggingIn { LoopActor.post { [logins = authenticator.logins, number] in logins.leave(number) } }
+        if isLoggingIn { LoopActor.post { [logins = authenticator.loginService, clientNumber] in logins.cancelLogin(clientNumber) } }
     }
 
     /// - Parameter mayReturn: whether the client gets its account back if its next login fails.
@@ -103,23 +103,23 @@ package final class ClientIdentity {
         (isLoggedIn, boundConnection) = (false, nil)
     }
 
-    private func loggedIn(as account: DatabaseAccount) {
+    private func recordLogin(as account: DatabaseAccount) {
         (self.account, isLoggedIn, isLoggingIn) = (account, true, false)
-        authenticator.slots.loggedIn(number)
+        authenticator.clientSlots.recordLogin(clientNumber)
     }
 
-    private var loginDeadlineMs: Int { EventLoop.nowMs() + node.facts.settings.failover.clientWaitMs }
+    private var loginDeadlineMs: Int { EventLoop.nowMs() + node.facts.settings.failover.clientWaitForMasterMs }
 
     /// The database may be down for a moment during a change of master. A login waits for it, as a statement does.
-    private func mayWait(until deadlineMs: Int) -> Bool { EventLoop.nowMs() < deadlineMs && !node.facts.isStopping }
+    private func mayWaitForDatabase(until deadlineMs: Int) -> Bool { EventLoop.nowMs() < deadlineMs && !node.facts.isStopping }
 
-    private func retry(_ attempt: @escaping () -> Void) {
-        node.loop.after(milliseconds: Self.retryMs) { [self] in if isConnected { attempt() } }
+    private func scheduleRetry(_ attempt: @escaping () -> Void) {
+        node.loop.after(milliseconds: Self.retryDelayMs) { [self] in if isConnected { attempt() } }
     }
 
-    private func auditFailure(of user: String) {
+    private func auditFailedLogin(of user: String) {
         let details = [("user", String(decoding: user.utf8.prefix(128), as: UTF8.self)), ("from", remoteAddress ?? "this machine")]
-        AuditLog.node.add(AuditLog.failedLogin, details, isUnprivileged: true)
+        AuditLog.shared.addEvent(AuditLog.failedLoginEvent, details, isUnprivileged: true)
     }
 
     // MARK: Logins with a known secret
@@ -129,58 +129,58 @@ package final class ClientIdentity {
         let account = DatabaseAccount(
             user: String(decoding: user, as: UTF8.self), password: String(decoding: password, as: UTF8.self), host: remoteAddress)
         // An empty password is always rejected, because it does not prove the client's identity.
-        guard !password.isEmpty else { return reject(account.user, done) }
+        guard !password.isEmpty else { return rejectLogin(account.user, done) }
         logIn(account, deadlineMs: loginDeadlineMs, done)
     }
 
     /// Logs in with the credentials that a slave forwarded for its client. The forwarded address is trusted only if signed with one of `secrets`.
     package func logIn(_ login: ForwardedLogin, secrets: [[UInt8]], done: @escaping Done) {
         var account = login.account
-        if !login.isSealed(by: secrets) { (account.host, account.agreement) = (remoteAddress, nil) }
+        if !login.isSigned(by: secrets) { (account.clientHost, account.negotiatedTLS) = (remoteAddress, nil) }
         let deadlineMs = loginDeadlineMs
-        func attempt() { check(account, deadlineMs: deadlineMs, again: attempt, done) }
+        func attempt() { verifyCredentials(account, deadlineMs: deadlineMs, again: attempt, done) }
         attempt()
     }
 
     /// If the account requires TLS and the client's connection is encrypted, the database login uses TLS too.
     private func logIn(_ account: DatabaseAccount, deadlineMs: Int, _ done: @escaping Done) {
         let again = { [self] in logIn(account, deadlineMs: deadlineMs, done) }
-        guard let agreement else { return check(account, deadlineMs: deadlineMs, again: again, done) }
+        guard let negotiatedTLS else { return verifyCredentials(account, deadlineMs: deadlineMs, again: again, done) }
         isLoggingIn = true
         authenticator.findEntries(of: account.user) { [self] entries in
             guard isConnected else { return }
-            if entries == nil, mayWait(until: deadlineMs) { return retry(again) }
+            if entries == nil, mayWaitForDatabase(until: deadlineMs) { return scheduleRetry(again) }
             var account = account
-            if entries?.wantsTLS == true {
+            if entries?.requiresTLS == true {
                 account = account.with(passwordHash: Digests.sha1(Array(account.password.utf8)))
-                account.agreement = agreement
+                account.negotiatedTLS = negotiatedTLS
             }
-            check(account, deadlineMs: deadlineMs, again: again, done)
+            verifyCredentials(account, deadlineMs: deadlineMs, again: again, done)
         }
     }
 
-    private func check(_ account: DatabaseAccount, deadlineMs: Int, again: @escaping () -> Void, _ done: @escaping Done) {
+    private func verifyCredentials(_ account: DatabaseAccount, deadlineMs: Int, again: @escaping () -> Void, _ done: @escaping Done) {
         isLoggingIn = true
-        node.ask { [logins = authenticator.logins, number, host, hasFailed] in
-            logins.logIn(number, as: account, from: host, hasFailed: hasFailed, done: $0)
+        node.callOnNodeLoop { [logins = authenticator.loginService, clientNumber, host, hasFailedLogin] in
+            logins.logIn(clientNumber, as: account, from: host, hasFailed: hasFailedLogin, done: $0)
         } done: { [self] (result: Result<DatabaseError?, PoolError>) in
             guard isConnected else { return }
-            if case .failure(.databaseDown) = result, node.facts.wasReady, mayWait(until: deadlineMs) { return retry(again) }
+            if case .failure(.databaseDown) = result, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) { return scheduleRetry(again) }
             isLoggingIn = false
             switch result {
             case .success:
-                loggedIn(as: account)
+                recordLogin(as: account)
                 done(nil)
-            case .failure(.refused(let error)) where !error.isAccountLimit: reject(account.user, done)
+            case .failure(.refused(let error)) where !error.isAccountLimit: rejectLogin(account.user, done)
             case .failure(let error): done(authenticator.loginError(error))
             }
         }
     }
 
-    private func reject(_ user: String, _ done: @escaping Done) {
-        hasFailed = true
-        auditFailure(of: user)
-        node.loop.after(milliseconds: Self.penaltyMs) { [self] in if isConnected { done(ReplyError(.auth, "user or password is wrong")) } }
+    private func rejectLogin(_ user: String, _ done: @escaping Done) {
+        hasFailedLogin = true
+        auditFailedLogin(of: user)
+        node.loop.after(milliseconds: Self.wrongPasswordDelayMs) { [self] in if isConnected { done(ReplyError(.auth, "user or password is wrong")) } }
     }
 
     // MARK: Challenge-response logins
@@ -189,34 +189,34 @@ package final class ClientIdentity {
     package func logIn(user: String, _ options: LoginOptions, _ relay: any LoginRelay, done: @escaping Done) {
         let account = DatabaseAccount(user: user, password: "", host: remoteAddress, options: options)
         func usesCache() -> Bool {
-            guard let cached = authenticator.cachedLogin(account, relay.nativeAnswer, agreement) else { return false }
-            loggedIn(as: cached.with(LoginOptions()))
+            guard let cached = authenticator.cachedLogin(account, relay.nativePasswordResponse, negotiatedTLS) else { return false }
+            recordLogin(as: cached.with(LoginOptions()))
             return true
         }
         isLoggedIn = false
-        if !hasFailed, authenticator.slots.isQuiet, usesCache() { return done(nil) }
+        if !hasFailedLogin, authenticator.clientSlots.maySkipRateLimiter, usesCache() { return done(nil) }
         isLoggingIn = true
-        node.ask { [logins = authenticator.logins, number, host, hasFailed] (begin: @escaping NodeView.Reply<Bool>) in
-            logins.admit(number, from: host, hasFailed: hasFailed) { begin(true) }
+        node.callOnNodeLoop { [logins = authenticator.loginService, clientNumber, host, hasFailedLogin] (begin: @escaping NodeView.Reply<Bool>) in
+            logins.awaitLoginTurn(clientNumber, from: host, hasFailed: hasFailedLogin) { begin(true) }
         } done: { [self] _ in
             guard isConnected else { return }
-            guard usesCache() else { return challenge(account, relay, deadlineMs: loginDeadlineMs, done) }
-            LoopActor.post { [logins = authenticator.logins, host] in logins.cachedLoginUsed(from: host) }
+            guard usesCache() else { return runChallengeLogin(account, relay, deadlineMs: loginDeadlineMs, done) }
+            LoopActor.post { [logins = authenticator.loginService, host] in logins.cachedLoginUsed(from: host) }
             done(nil)
         }
     }
 
-    private func challenge(_ account: DatabaseAccount, _ relay: any LoginRelay, deadlineMs: Int, _ done: @escaping Done) {
-        authenticator.complete(account, relay.nativeAnswer, agreement) { [self] completed in
+    private func runChallengeLogin(_ account: DatabaseAccount, _ relay: any LoginRelay, deadlineMs: Int, _ done: @escaping Done) {
+        authenticator.completeCredentials(account, relay.nativePasswordResponse, negotiatedTLS) { [self] completed in
             guard isConnected else { return }
-            authenticator.prove(completed, relay) { [self] hasBegun in
-                if !hasBegun { auditFailure(of: account.user) }
+            authenticator.logInToDatabase(completed, relay) { [self] hasBegun in
+                if !hasBegun { auditFailedLogin(of: account.user) }
                 peer?.close()
             } done: { [self] result in
                 // A retry needs the password hash, because a response that was relayed to the database is valid for one challenge only.
-                let isRepeatable = completed.passwordHash != nil || node.facts.notReady != nil
-                if case .failure(.databaseDown) = result, isRepeatable, node.facts.wasReady, mayWait(until: deadlineMs) {
-                    return retry { [self] in challenge(account, relay, deadlineMs: deadlineMs, done) }
+                let isRepeatable = completed.passwordHash != nil || node.facts.notReadyError != nil
+                if case .failure(.databaseDown) = result, isRepeatable, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) {
+                    return scheduleRetry { [self] in runChallengeLogin(account, relay, deadlineMs: deadlineMs, done) }
                 }
                 challengeEnded(result, user: account.user, done)
             }
@@ -227,10 +227,10 @@ package final class ClientIdentity {
         let isWrong = if case .failure(.refused(let error)) = result { !error.isAccountLimit } else { false }
         // Count the failure even if the client has disconnected: it may have learned from a second challenge that the password was wrong.
         if isWrong {
-            authenticator.slots.recordWrongPassword()
-            auditFailure(of: user)
+            authenticator.clientSlots.recordWrongPassword()
+            auditFailedLogin(of: user)
         }
-        node.ask { [logins = authenticator.logins, host] (counted: @escaping NodeView.Reply<Bool>) in
+        node.callOnNodeLoop { [logins = authenticator.loginService, host] (counted: @escaping NodeView.Reply<Bool>) in
             logins.loginEnded(from: host, isWrong: isWrong) { counted(true) }
         } done: { [self] _ in
             isLoggingIn = false
@@ -240,13 +240,13 @@ package final class ClientIdentity {
             }
             switch result {
             case .success(let login):
-                loggedIn(as: login.account.with(LoginOptions()))
+                recordLogin(as: login.account.with(LoginOptions()))
                 boundConnection = login.connection
                 done(nil)
             case .failure(.refused(let error)):
-                hasFailed = hasFailed || isWrong
+                hasFailedLogin = hasFailedLogin || isWrong
                 if let formerAccount { (account, isLoggedIn) = (formerAccount, true) }
-                node.loop.after(milliseconds: isWrong ? Self.penaltyMs : 0) { done(error.reply) }
+                node.loop.after(milliseconds: isWrong ? Self.wrongPasswordDelayMs : 0) { done(error.reply) }
             case .failure(let error): done(authenticator.loginError(error))
             }
         }
@@ -256,7 +256,7 @@ package final class ClientIdentity {
 extension ReplyError {
     package static let authRequired = ReplyError(.authRequired, "log in first: .auth <user> <password>")
     package static let loginTimedOut = ReplyError(
-        .idleTimeout, "no login was received within \(Authenticator.loginMs) ms; connect again, and send .auth <user> <password> first")
-    package static let loginLost = ReplyError(
+        .idleTimeout, "no login was received within \(Authenticator.loginTimeoutMs) ms; connect again, and send .auth <user> <password> first")
+    package static let loginConnectionLost = ReplyError(
         .connectionLost, "the connection to this node's database is gone, and this account's login can't be repeated by the node; connect again")
 }

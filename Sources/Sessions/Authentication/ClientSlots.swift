@@ -4,8 +4,8 @@ import Synchronization
 /// Counts the connected clients of all event loops. Clients that have not logged in are evicted when connection slots run out.
 package final class ClientSlots: Sendable {
     /// A client that has not logged in.
-    package struct Anonymous: Sendable {
-        let session: UInt64
+    package struct AnonymousClient: Sendable {
+        let clientNumber: UInt64
         let host: PeerHost
         /// Asks this client to disconnect, so that a new client can have its slot.
         package let evictForNewClient: LoopCallback
@@ -13,93 +13,93 @@ package final class ClientSlots: Sendable {
         let evictForHostLimit: LoopCallback
 
         package init(session: UInt64, host: PeerHost, evictForNewClient: LoopCallback, evictForHostLimit: LoopCallback) {
-            (self.session, self.host, self.evictForNewClient, self.evictForHostLimit) = (session, host, evictForNewClient, evictForHostLimit)
+            (self.clientNumber, self.host, self.evictForNewClient, self.evictForHostLimit) = (session, host, evictForNewClient, evictForHostLimit)
         }
     }
 
     private struct State {
-        var taken = 0
+        var usedSlotCount = 0
         /// The oldest comes first.
-        var anonymous: [Anonymous] = []
-        var anonymousByHost: [PeerHost: Int] = [:]
+        var anonymousClients: [AnonymousClient] = []
+        var anonymousCountByHost: [PeerHost: Int] = [:]
 
-        mutating func add(_ client: Anonymous) {
-            anonymous.append(client)
-            anonymousByHost[client.host, default: 0] += 1
+        mutating func add(_ client: AnonymousClient) {
+            anonymousClients.append(client)
+            anonymousCountByHost[client.host, default: 0] += 1
         }
 
-        mutating func removeFirst(where matches: (Anonymous) -> Bool) -> Anonymous? {
-            guard let index = anonymous.firstIndex(where: matches) else { return nil }
-            let client = anonymous.remove(at: index)
-            let remaining = (anonymousByHost[client.host] ?? 1) - 1
-            anonymousByHost[client.host] = remaining > 0 ? remaining : nil
+        mutating func removeFirst(where matches: (AnonymousClient) -> Bool) -> AnonymousClient? {
+            guard let index = anonymousClients.firstIndex(where: matches) else { return nil }
+            let client = anonymousClients.remove(at: index)
+            let remaining = (anonymousCountByHost[client.host] ?? 1) - 1
+            anonymousCountByHost[client.host] = remaining > 0 ? remaining : nil
             return client
         }
     }
 
-    private static let unidentifiedMaxInAll = 64
+    private static let unidentifiedTotalMax = 64
     /// After a wrong password, even cached logins go through the rate limiter for this long.
-    private static let quietMs = 60_000
+    private static let wrongPasswordCooldownMs = 60_000
 
     /// The number of loops that serve clients.
-    package let loops: Int
+    package let loopCount: Int
     private let state = Mutex(State())
-    private let lastNumber = Atomic<UInt64>(0)
-    private let inTransit = Atomic<Int>(0)
+    private let lastClientNumber = Atomic<UInt64>(0)
+    private let handoffCount = Atomic<Int>(0)
     private let lastWrongPasswordMs = Atomic<Int>(Int.min / 2)
 
-    package init(loops: Int) { self.loops = loops }
+    package init(loops: Int) { self.loopCount = loops }
 
-    package var count: Int { state.withLock(\.taken) }
+    package var clientCount: Int { state.withLock(\.usedSlotCount) }
 
-    package func nextClientNumber() -> UInt64 { lastNumber.wrappingAdd(1, ordering: .relaxed).newValue }
+    package func nextClientNumber() -> UInt64 { lastClientNumber.wrappingAdd(1, ordering: .relaxed).newValue }
 
     /// Takes a slot. If the client's address then has more than `anonymousPerHostMax` anonymous connections, the oldest is evicted.
-    package func enter(_ anonymous: Anonymous?, anonymousPerHostMax: Int) {
-        let evicted = state.withLock { state -> Anonymous? in
-            state.taken += 1
+    package func acquireSlot(_ anonymous: AnonymousClient?, anonymousPerHostMax: Int) {
+        let evicted = state.withLock { state -> AnonymousClient? in
+            state.usedSlotCount += 1
             guard let anonymous else { return nil }
             state.add(anonymous)
             // All clients of a Unix socket have the same, unknown address.
-            guard anonymous.host.isKnown, state.anonymousByHost[anonymous.host, default: 0] > anonymousPerHostMax else { return nil }
+            guard anonymous.host.hasIPAddress, state.anonymousCountByHost[anonymous.host, default: 0] > anonymousPerHostMax else { return nil }
             return state.removeFirst { $0.host == anonymous.host }
         }
         evicted?.evictForHostLimit.call()
     }
 
     /// Puts a client back on the list of eviction candidates, after it was chosen for eviction but stayed connected.
-    package func keep(_ anonymous: Anonymous) { state.withLock { $0.add(anonymous) } }
+    package func cancelEviction(_ anonymous: AnonymousClient) { state.withLock { $0.add(anonymous) } }
 
-    package func leave(_ session: UInt64) {
+    package func releaseSlot(_ session: UInt64) {
         state.withLock { state in
-            state.taken -= 1
-            _ = state.removeFirst { $0.session == session }
+            state.usedSlotCount -= 1
+            _ = state.removeFirst { $0.clientNumber == session }
         }
     }
 
-    func loggedIn(_ session: UInt64) { state.withLock { state in _ = state.removeFirst { $0.session == session } } }
+    func recordLogin(_ session: UInt64) { state.withLock { state in _ = state.removeFirst { $0.clientNumber == session } } }
 
     /// Removes and returns the client that has been anonymous for longest.
-    package func takeOldestAnonymous() -> Anonymous? { state.withLock { $0.removeFirst { _ in true } } }
+    package func takeOldestAnonymous() -> AnonymousClient? { state.withLock { $0.removeFirst { _ in true } } }
 
     // MARK: Connections without a slot
 
     /// How many connections without a slot each loop may hold while it waits for their first line, which shows whether they come from nodes.
-    package var unidentifiedMax: Int { max(1, min(Self.unidentifiedMaxInAll, DescriptorReserve.size / 2) / loops) }
+    package var unidentifiedPerLoopMax: Int { max(1, min(Self.unidentifiedTotalMax, DescriptorReserve.reservedCount / 2) / loopCount) }
 
     /// Counts an accepted connection until its event loop picks it up. Returns false if too many are pending and the descriptor is reserved.
     package func beginHandoff(_ descriptor: Int32) -> Bool {
-        guard inTransit.load(ordering: .relaxed) < Self.unidentifiedMaxInAll || !DescriptorReserve.has(descriptor) else { return false }
-        inTransit.wrappingAdd(1, ordering: .relaxed)
+        guard handoffCount.load(ordering: .relaxed) < Self.unidentifiedTotalMax || !DescriptorReserve.isReserved(descriptor) else { return false }
+        handoffCount.wrappingAdd(1, ordering: .relaxed)
         return true
     }
 
-    package func endHandoff() { inTransit.wrappingSubtract(1, ordering: .relaxed) }
+    package func endHandoff() { handoffCount.wrappingSubtract(1, ordering: .relaxed) }
 
     // MARK: Password guessing
 
     func recordWrongPassword() { lastWrongPasswordMs.store(EventLoop.nowMs(), ordering: .relaxed) }
 
     /// Whether a cached login may skip the rate limiter, which it may if no client has sent a wrong password recently.
-    var isQuiet: Bool { EventLoop.nowMs() - lastWrongPasswordMs.load(ordering: .relaxed) > Self.quietMs }
+    var maySkipRateLimiter: Bool { EventLoop.nowMs() - lastWrongPasswordMs.load(ordering: .relaxed) > Self.wrongPasswordCooldownMs }
 }

@@ -8,15 +8,15 @@ package import SystemIO
 ///
 /// The kernel allocates the lowest free number. Clients never keep one of the highest numbers, so those remain available to the node.
 package enum DescriptorReserve {
-    package static var size: Int { min(256, limit / 4) }
+    package static var reservedCount: Int { min(256, processLimit / 4) }
 
-    private static var limit: Int { Int(clamping: max(0, ddb_descriptor_limit())) }
+    private static var processLimit: Int { Int(clamping: max(0, ddb_descriptor_limit())) }
 
-    package static func has(_ descriptor: Int32) -> Bool { Int(descriptor) >= limit - size }
+    package static func isReserved(_ descriptor: Int32) -> Bool { Int(descriptor) >= processLimit - reservedCount }
 
     /// Returns the descriptor unchanged if it is not reserved. Otherwise closes it and throws EMFILE.
-    package static func leave(_ descriptor: Int32) throws(SystemError) -> Int32 {
-        guard has(descriptor) else { return descriptor }
+    package static func requireUnreserved(_ descriptor: Int32) throws(SystemError) -> Int32 {
+        guard isReserved(descriptor) else { return descriptor }
         close(descriptor)
         throw SystemError("connect", EMFILE)
     }

@@ -7,33 +7,33 @@ package import MySQLProtocol
 package struct ForwardedLogin: Equatable, Sendable {
     package let account: DatabaseAccount
     /// An HMAC under the cluster's secret, which lets the master trust the client's address. Empty if there is no secret.
-    private let seal: [UInt8]
+    private let signature: [UInt8]
 
     package init(_ account: DatabaseAccount, by secret: [UInt8]?) {
         self.account = account
-        seal = secret.map { Self.seal(account, $0) } ?? []
+        signature = secret.map { Self.signature(account, $0) } ?? []
     }
 
-    private static func seal(_ account: DatabaseAccount, _ secret: [UInt8]) -> [UInt8] {
-        Digests.hmacSHA256(key: secret, Array("ddbnode login ".utf8) + bytes(of: account))
+    private static func signature(_ account: DatabaseAccount, _ secret: [UInt8]) -> [UInt8] {
+        Digests.hmacSHA256(key: secret, Array("ddbnode login ".utf8) + encode(of: account))
     }
 
     /// Whether the HMAC is valid under any of the secrets.
-    func isSealed(by secrets: [[UInt8]]) -> Bool { secrets.contains { Digests.equal(seal, Self.seal(account, $0)) } }
+    func isSigned(by secrets: [[UInt8]]) -> Bool { secrets.contains { Digests.constantTimeEquals(signature, Self.signature(account, $0)) } }
 
-    private static func bytes(of account: DatabaseAccount) -> [UInt8] {
+    private static func encode(of account: DatabaseAccount) -> [UInt8] {
         var bytes: [UInt8] = [account.passwordHash == nil ? 0 : 1]
-        for text in [Array(account.user.utf8), account.passwordHash ?? Array(account.password.utf8), Array((account.host ?? "").utf8)] {
+        for text in [Array(account.user.utf8), account.passwordHash ?? Array(account.password.utf8), Array((account.clientHost ?? "").utf8)] {
             bytes.append(lengthEncoded: text)
         }
-        guard let agreement = account.agreement else { return bytes + [0] }
+        guard let agreement = account.negotiatedTLS else { return bytes + [0] }
         bytes.append(agreement.certificate == nil ? 1 : 2)
         let names = agreement.certificate.map { [$0.subject, $0.issuer] } ?? []
         for text in [Array(agreement.version.utf8), Array(agreement.cipher.utf8)] + names { bytes.append(lengthEncoded: text) }
         return bytes
     }
 
-    private static func agreement(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> NegotiatedTLS? {
+    private static func readNegotiatedTLS(_ reader: inout PayloadReader) throws(TruncatedPayloadError) -> NegotiatedTLS? {
         let kind = try reader.integer(UInt8.self)
         guard kind > 0 else { return nil }
         let version = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
@@ -43,14 +43,14 @@ package struct ForwardedLogin: Equatable, Sendable {
         return NegotiatedTLS(version: version, cipher: cipher, certificate: names)
     }
 
-    package var packed: [UInt8] {
+    package var encodedBytes: [UInt8] {
         var bytes: [UInt8] = []
-        bytes.append(lengthEncoded: seal)
-        return bytes + Self.bytes(of: account)
+        bytes.append(lengthEncoded: signature)
+        return bytes + Self.encode(of: account)
     }
 
     package init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        seal = [UInt8](try reader.lengthEncodedString())
+        signature = [UInt8](try reader.lengthEncodedString())
         let isHash = try reader.integer(UInt8.self) != 0
         let user = String(decoding: try reader.lengthEncodedString(), as: UTF8.self)
         let secret = [UInt8](try reader.lengthEncodedString())
@@ -60,7 +60,7 @@ package struct ForwardedLogin: Equatable, Sendable {
             isHash
             ? DatabaseAccount(user: user, passwordHash: secret, host: host)
             : DatabaseAccount(user: user, password: String(decoding: secret, as: UTF8.self), host: host)
-        account.agreement = try Self.agreement(&reader)
+        account.negotiatedTLS = try Self.readNegotiatedTLS(&reader)
         self.account = account
     }
 }

@@ -11,7 +11,7 @@ package enum Privilege {
     /// Changing the cluster, which needs REPLICATION MASTER ADMIN.
     case operateCluster
     /// Killing another account's session, which needs CONNECTION ADMIN.
-    case killOthers
+    case killOtherSessions
     case read(VerifyScope)
 
     /// Calls `done` with nil if the client has the privilege. On a node without accounts every client has it, except on a witness.
@@ -23,13 +23,13 @@ package enum Privilege {
         }
         guard let account = client.account else { return done(nil) }
         // The server allows every SET on a connection whose password has expired, so such a connection cannot run the probe.
-        if let connection = client.boundConnection, !connection.isExpired { return check(client, account.user, on: connection, done) }
-        authenticator.query(probe, as: account) { result in
+        if let connection = client.boundConnection, !connection.isPasswordExpired { return check(client, account.user, on: connection, done) }
+        authenticator.query(probeSQL, as: account) { result in
             guard client.isConnected else { return }
             switch result {
             case .success(let error): done(refusal(of: account.user, error))
             case .failure(.refused(let error)) where !error.isAccountLimit:
-                let reason = "the database no longer accepts the login of \(account.user) (\(error.text))"
+                let reason = "the database no longer accepts the login of \(account.user) (\(error.messageText))"
                 done(ReplyError(.auth, "\(reason); log in again: .auth <user> <password>"))
             case .failure(let error): done(error.reply)
             }
@@ -38,7 +38,7 @@ package enum Privilege {
 
     /// Runs the probe on the session's own connection, for accounts with which the node cannot log in a second time.
     private func check(_ client: ClientIdentity, _ user: String, on connection: MariaDBConnection, _ done: @escaping (ReplyError?) -> Void) {
-        guard connection.isOpen else { return done(.loginLost) }
+        guard connection.isOpen else { return done(.loginConnectionLost) }
         // The session could fake read access by creating a temporary table with the probed table's name.
         if case .read = self {
             let message = "this needs a second login, which the node can't perform for \(user); use ddbnode console, or ddbnode verify"
@@ -49,21 +49,21 @@ package enum Privilege {
         guard client.authenticator.pool.isCurrent(connection) else {
             return done(ReplyError(.adminRefused, "accounts or the node's role have changed since \(user) logged in; connect again"))
         }
-        connection.query(probe) { result in
+        connection.query(probeSQL) { result in
             guard client.isConnected else { return }
             if case .failure(let error) = result { done(refusal(of: user, error)) } else { done(nil) }
         }
     }
 
-    private var probe: String {
+    private var probeSQL: String {
         switch self {
         case .operateCluster: return "SET GLOBAL rpl_semi_sync_master_trace_level = @@GLOBAL.rpl_semi_sync_master_trace_level"
-        case .killOthers: return "SET GLOBAL connect_timeout = @@GLOBAL.connect_timeout"
+        case .killOtherSessions: return "SET GLOBAL connect_timeout = @@GLOBAL.connect_timeout"
         case .read(let scope):
             // Without a table, probe one that does not exist: an account that may read the whole database gets "no such table", others "denied".
-            let database = Quoting.name(scope.database ?? "ddbnode: every database")
+            let database = Quoting.identifier(scope.database ?? "ddbnode: every database")
             guard let table = scope.table else { return "SELECT 1 FROM \(database).`ddbnode: every table` LIMIT 0" }
-            return "SELECT * FROM \(database).\(Quoting.name(table)) LIMIT 0"
+            return "SELECT * FROM \(database).\(Quoting.identifier(table)) LIMIT 0"
         }
     }
 
@@ -77,11 +77,11 @@ package enum Privilege {
         // ER_NO_SUCH_TABLE, ER_BAD_DB_ERROR
         case (.read, 1146), (.read, 1049): return nil
         case (.read(let scope), _) where error.isAccessDenied:
-            let detail = scope.table == nil ? "" : " (\(error.text))"
+            let detail = scope.table == nil ? "" : " (\(error.messageText))"
             return ReplyError(
                 .adminRefused,
                 "\(user) may not verify \(scope.displayName): it lacks SELECT on it\(detail); GRANT SELECT ON \(scope.grantTarget) TO it")
-        case (.operateCluster, _), (.killOthers, _), (.read, _): return error.reply
+        case (.operateCluster, _), (.killOtherSessions, _), (.read, _): return error.reply
         }
     }
 }

@@ -8,88 +8,88 @@ import NodeCore
 /// Every privilege change reaches the grant tables, whether it comes through this node, by replication, or from root on the socket. The node
 /// therefore compares their checksums once a second, and after each login so that the new session gets the current privileges.
 @LoopActor package final class PrivilegeWatch {
-    private static let tables = ["global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv"]
-    private static let checksums = "CHECKSUM TABLE " + tables.map { "mysql." + $0 }.joined(separator: ", ")
+    private static let grantTables = ["global_priv", "db", "tables_priv", "columns_priv", "procs_priv", "roles_mapping", "proxies_priv"]
+    private static let checksumQuery = "CHECKSUM TABLE " + grantTables.map { "mysql." + $0 }.joined(separator: ", ")
     /// Direct changes to the grant tables take effect only at FLUSH PRIVILEGES.
-    private static let flushes = "SHOW GLOBAL STATUS LIKE 'Com_flush'"
+    private static let flushCountQuery = "SHOW GLOBAL STATUS LIKE 'Com_flush'"
     /// A check can block, because a GRANT locks the grant tables for as long as it waits for a quorum.
-    private static let patienceMs = 1000
+    private static let checkTimeoutMs = 1000
 
     private let loop: EventLoop
-    private let rights: PrivilegeGeneration
+    private let privilegeGeneration: PrivilegeGeneration
     /// A dedicated connection, so that a lock on the grant tables delays no other query.
     package let connection: ControlConnection
-    private var mark: [[String?]]?
+    private var lastChecksums: [[String?]]?
     private var timer: TimerID?
-    private var isUnderWay = false
-    private var isLate = false
-    private var asked: [@LoopActor () -> Void] = []
-    private var waiting: [@LoopActor () -> Void] = []
+    private var isChecking = false
+    private var hasCheckTimedOut = false
+    private var currentCheckWaiters: [@LoopActor () -> Void] = []
+    private var nextCheckWaiters: [@LoopActor () -> Void] = []
     /// Set after a change. The server counts a FLUSH when it begins, so connections opened just after the check may still get old privileges.
-    private var settles = false
-    package private(set) var changes = 0
+    private var invalidatesAtNextTick = false
+    package private(set) var changeCount = 0
 
     package init(_ loop: EventLoop, _ rights: PrivilegeGeneration) {
         self.loop = loop
-        self.rights = rights
+        self.privilegeGeneration = rights
         connection = ControlConnection(loop)
     }
 
     /// Must be called once a second while the database is up.
     package func tick() {
-        if settles { rights.changed() }
-        settles = false
-        if !isUnderWay { look {} }
+        if invalidatesAtNextTick { privilegeGeneration.increment() }
+        invalidatesAtNextTick = false
+        if !isChecking { checkForChanges {} }
     }
 
     /// Calls `done` once no connection with outdated privileges can be reused.
-    func look(_ done: @escaping @LoopActor () -> Void) {
-        if isLate {
-            rights.changed()
+    func checkForChanges(_ done: @escaping @LoopActor () -> Void) {
+        if hasCheckTimedOut {
+            privilegeGeneration.increment()
             return done()
         }
         // A check that is already running may have missed a recent change, so wait for the next one.
-        waiting.append(done)
-        if !isUnderWay { begin() }
+        nextCheckWaiters.append(done)
+        if !isChecking { beginCheck() }
     }
 
-    private func begin() {
-        isUnderWay = true
-        (asked, waiting) = (waiting, [])
-        timer = loop.after(milliseconds: Self.patienceMs) { [weak self] in self?.tookTooLong() }
+    private func beginCheck() {
+        isChecking = true
+        (currentCheckWaiters, nextCheckWaiters) = (nextCheckWaiters, [])
+        timer = loop.after(milliseconds: Self.checkTimeoutMs) { [weak self] in self?.checkTimedOut() }
         var flushes: [[String?]] = []
-        connection.query(Self.flushes) { if case .success(let found) = $0 { flushes = found.rows } }
-        connection.query(Self.checksums) { [weak self] in
+        connection.query(Self.flushCountQuery) { if case .success(let found) = $0 { flushes = found.rows } }
+        connection.query(Self.checksumQuery) { [weak self] in
             guard let self else { return }
-            if case .success(let found) = $0 { self.found(flushes + found.rows) } else { self.found(nil) }
+            if case .success(let found) = $0 { self.finishCheck(flushes + found.rows) } else { self.finishCheck(nil) }
         }
     }
 
-    private func found(_ new: [[String?]]?) {
+    private func finishCheck(_ new: [[String?]]?) {
         loop.cancel(timer)
-        (isUnderWay, isLate) = (false, false)
-        if new == nil || new != mark {
-            mark = new
-            changes += 1
-            settles = true
-            rights.changed()
+        (isChecking, hasCheckTimedOut) = (false, false)
+        if new == nil || new != lastChecksums {
+            lastChecksums = new
+            changeCount += 1
+            invalidatesAtNextTick = true
+            privilegeGeneration.increment()
         }
-        answer()
-        if !waiting.isEmpty { begin() }
+        notifyWaiters()
+        if !nextCheckWaiters.isEmpty { beginCheck() }
     }
 
     /// A check that times out counts as a change.
-    private func tookTooLong() {
-        isLate = true
-        rights.changed()
-        asked += waiting
-        waiting = []
-        answer()
+    private func checkTimedOut() {
+        hasCheckTimedOut = true
+        privilegeGeneration.increment()
+        currentCheckWaiters += nextCheckWaiters
+        nextCheckWaiters = []
+        notifyWaiters()
     }
 
-    private func answer() {
-        let asked = self.asked
-        self.asked = []
+    private func notifyWaiters() {
+        let asked = self.currentCheckWaiters
+        self.currentCheckWaiters = []
         for done in asked { done() }
     }
 }

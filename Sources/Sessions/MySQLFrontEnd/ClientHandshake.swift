@@ -4,45 +4,45 @@ import MySQLProtocol
 
 /// Relays authentication packets between the database and the client. Payloads are unchanged, and each side has its own sequence numbers.
 final class ClientHandshake: LoginRelay {
-    let attributes: [UInt8]
-    private(set) var nativeAnswer: NativeAnswer?
-    var isNodesUser = false
-    private let send: ([UInt8], UInt8) -> Void
-    private var sequence: UInt8
+    let connectionAttributes: [UInt8]
+    private(set) var nativePasswordResponse: NativePasswordResponse?
+    var isNodeSystemUser = false
+    private let sendPacket: ([UInt8], UInt8) -> Void
+    private var lastClientSequence: UInt8
     private(set) var salt: [UInt8]?
-    private var answer: (([UInt8]?) -> Void)? { didSet { askedMs = answer.map { _ in EventLoop.nowMs() } } }
-    private(set) var askedMs: Int?
-    private var isGone = false
+    private var responseHandler: (([UInt8]?) -> Void)? { didSet { challengeSentMs = responseHandler.map { _ in EventLoop.nowMs() } } }
+    private(set) var challengeSentMs: Int?
+    private var isDisconnected = false
 
-    init(attributes: [UInt8], _ nativeAnswer: NativeAnswer?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
-        (self.attributes, self.nativeAnswer, self.sequence, self.send) = (attributes, nativeAnswer, sequence, send)
+    init(attributes: [UInt8], _ nativeAnswer: NativePasswordResponse?, sequence: UInt8, send: @escaping ([UInt8], UInt8) -> Void) {
+        (self.connectionAttributes, self.nativePasswordResponse, self.lastClientSequence, self.sendPacket) = (attributes, nativeAnswer, sequence, send)
     }
 
     /// The sequence number of the next packet to the client.
-    var nextSequence: UInt8 { sequence &+ 1 }
-    var isAsking: Bool { answer != nil }
+    var nextSequence: UInt8 { lastClientSequence &+ 1 }
+    var awaitsResponse: Bool { responseHandler != nil }
 
-    func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
-        guard !isGone else { return answer(nil) }
-        self.answer = answer
+    func forwardChallenge(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void) {
+        guard !isDisconnected else { return answer(nil) }
+        self.responseHandler = answer
         // Remember the database's salt, because a client hashes its password for COM_CHANGE_USER with the last salt that it received.
-        if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.plugin {
+        if let asked = question.withUnsafeBytes({ AuthSwitch(payload: $0) }), asked.plugin == Greeting.authPluginName {
             salt = Array(asked.data.prefix(Greeting.saltBytes))
         }
-        send(question, nextSequence)
+        sendPacket(question, nextSequence)
     }
 
-    func answered(_ payload: [UInt8], sequence: UInt8) {
-        self.sequence = sequence
-        let answer = self.answer
-        self.answer = nil
+    func responseReceived(_ payload: [UInt8], sequence: UInt8) {
+        self.lastClientSequence = sequence
+        let answer = self.responseHandler
+        self.responseHandler = nil
         answer?(payload)
     }
 
     /// Aborts the exchange, because the client has disconnected.
-    func leave() {
-        isGone = true
-        answer?(nil)
-        answer = nil
+    func abort() {
+        isDisconnected = true
+        responseHandler?(nil)
+        responseHandler = nil
     }
 }

@@ -7,22 +7,22 @@ enum DotCommand {
     private static let bytesMax = 4096
 
     /// Returns nil if the text is SQL.
-    static func request(_ text: [UInt8]) -> ClientRequest? {
+    static func parse(_ text: [UInt8]) -> ClientRequest? {
         guard text.first == UInt8(ascii: "."), text.count < bytesMax else { return nil }
         var line = text
         while let last = line.last, last <= 0x20 || last == UInt8(ascii: ";") { line.removeLast() }
         var reader = RequestReader(lineBytesMax: bytesMax)
         (line + [0x0a]).withUnsafeBytes { reader.append($0) }
         switch reader.next() {
-        case .command(let command)?: return isForLines(command) ? refused : .command(command)
+        case .command(let command)?: return isTextProtocolOnly(command) ? textProtocolOnlyError : .command(command)
         case .malformed(let code, let message)?, .fatal(let code, let message)?: return .malformed(ReplyError(code, message))
-        case .sql?, nil: return refused
+        case .sql?, nil: return textProtocolOnlyError
         }
     }
 
-    private static let refused = ClientRequest.malformed(ReplyError(.badRequest, "this command is available only in the text protocol"))
+    private static let textProtocolOnlyError = ClientRequest.malformed(ReplyError(.badRequest, "this command is available only in the text protocol"))
 
-    private static func isForLines(_ command: Command) -> Bool {
+    private static func isTextProtocolOnly(_ command: Command) -> Bool {
         switch command {
         case .auth, .format, .link, .peer, .forwarded: true
         case .admin, .ping, .role, .wait, .reset, .consistency, .maxStaleness, .kill, .whoami, .id, .outcome, .help, .quit: false

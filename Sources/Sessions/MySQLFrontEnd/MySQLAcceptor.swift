@@ -17,19 +17,19 @@ package struct MySQLAcceptor {
 
     package func accepted(_ descriptor: Int32) {
         let channel = Channel(service.environment.loop, descriptor)
-        if service.environment.node.isStopping { return turnAway(channel, .shuttingDown) }
-        let isReserved = DescriptorReserve.has(descriptor)
+        if service.environment.node.isStopping { return rejectConnection(channel, .shuttingDown) }
+        let isReserved = DescriptorReserve.isReserved(descriptor)
         guard service.hasFreeSlot, !isReserved else {
             service.evictAnonymousClient()
-            let want: ResourceShortages.Kind = isReserved ? .descriptors : .places
+            let want: ResourceShortages.Kind = isReserved ? .descriptors : .clientSlots
             service.environment.reportShortage(of: want)
-            return turnAway(channel, service.admissionError(want))
+            return rejectConnection(channel, service.admissionError(want))
         }
         do {
             let client = try MySQLFrontEnd(service, channel)
             try channel.start(client)
             service.serve(client.session)
-            client.greet()
+            client.sendGreeting()
         } catch {
             channel.close()
             service.environment.log.warning("a client could not be served", ["error": "\(error)"])
@@ -37,7 +37,7 @@ package struct MySQLAcceptor {
     }
 
     /// Sends an error instead of the greeting, and closes the connection.
-    private func turnAway(_ channel: Channel, _ error: ReplyError) {
+    private func rejectConnection(_ channel: Channel, _ error: ReplyError) {
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return }
         channel.write(PacketWriter.framed(MySQLError(error).packet.payload, sequence: 0))
         channel.closeWhenSent()

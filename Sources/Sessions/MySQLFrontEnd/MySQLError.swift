@@ -10,17 +10,17 @@ struct MySQLError {
     init(_ error: ReplyError) {
         switch error.code {
         case .database(let number):
-            packet = ERRPacket(code: number, state: error.state, bytes: error.message)
+            packet = ERRPacket(code: number, state: error.sqlState, bytes: error.message)
             endsConnection = number == Kind.connectionKilled.number
         case .node(let word):
             let kind = error.isRolledBack ? .deadlock : Kind(word)
             packet = ERRPacket(
-                code: kind.number, state: kind.state, message: "\(word.rawValue): \(error.isRolledBack ? Self.rolledBack : error.text)")
+                code: kind.number, state: kind.sqlState, message: "\(word.rawValue): \(error.isRolledBack ? Self.rolledBackMessage : error.messageText)")
             endsConnection = kind == .connectionKilled
         }
     }
 
-    private static let rolledBack = "the connection to the master or its database was lost: the transaction is rolled back, begin it again"
+    private static let rolledBackMessage = "the connection to the master or its database was lost: the transaction is rolled back, begin it again"
 
     /// The MariaDB errors that a node's errors map to, chosen by how clients react to them.
     enum Kind: CaseIterable {
@@ -69,7 +69,7 @@ struct MySQLError {
             }
         }
 
-        var state: String {
+        var sqlState: String {
             switch self {
             case .deadlock: "40001"
             case .connectionKilled: "70100"

@@ -13,16 +13,16 @@ import TextProtocol
 /// Authentication: the handshake response, the optional switch to TLS, and COM_CHANGE_USER.
 extension MySQLFrontEnd {
     /// The size limit for packets before authentication. A client that has more than four times this buffered is disconnected.
-    private static let loginBytesMax = 64 << 10
+    private static let loginPacketBytesMax = 64 << 10
 
-    func readLogin() {
-        guard packets.heldBytes <= 4 * Self.loginBytesMax else { return channel.close() }
+    func readHandshakeResponse() {
+        guard packetReader.allocatedBytes <= 4 * Self.loginPacketBytesMax else { return channel.close() }
         do {
-            guard let (result, sequence) = try packets.next({ payload, sequence in (Result { try HandshakeResponse(payload: payload) }, sequence) })
+            guard let (result, sequence) = try packetReader.next({ payload, sequence in (Result { try HandshakeResponse(payload: payload) }, sequence) })
             else { return }
             let response = try result.get()
-            if response.isSSLRequest, channel.transport == nil, let transport = service.environment.common.encryption.offer() {
-                return channel.acceptTLS(by: transport, packets.drainRemainingBytes())
+            if response.isSSLRequest, channel.transport == nil, let transport = service.environment.sharedState.encryption.makeIncomingTransport() {
+                return channel.acceptTLS(by: transport, packetReader.drainRemainingBytes())
             }
             guard !response.isSSLRequest else { throw TruncatedPayloadError() }
             logIn(response, sequence)
@@ -31,56 +31,56 @@ extension MySQLFrontEnd {
                 ReplyError(
                     number: 1043, state: "08S01",
                     message: Array(
-                        "Bad handshake: this port speaks MariaDB's own protocol; the text protocol is at \(service.environment.node.address)".utf8)),
+                        "Bad handshake: this port speaks MariaDB's own protocol; the text protocol is at \(service.environment.node.advertisedAddress)".utf8)),
                 sequence: 2)
         }
     }
 
-    func readAnswer(_ handshake: ClientHandshake) {
-        guard packets.heldBytes <= 4 * Self.loginBytesMax else { return channel.close() }
-        guard handshake.isAsking else { return }
+    func readAuthResponse(_ handshake: ClientHandshake) {
+        guard packetReader.allocatedBytes <= 4 * Self.loginPacketBytesMax else { return channel.close() }
+        guard handshake.awaitsResponse else { return }
         do throws(PacketError) {
-            _ = try packets.next { payload, sequence in handshake.answered([UInt8](payload), sequence: sequence) }
+            _ = try packetReader.next { payload, sequence in handshake.responseReceived([UInt8](payload), sequence: sequence) }
         } catch {
             channel.close()
         }
     }
 
     private func refuse(_ error: ReplyError, sequence: UInt8) {
-        state = .over
+        state = .closing
         replies.send(MySQLError(error).packet.payload, sequence: sequence)
         replies.closeWhenSent()
     }
 
-    private static let plain = ReplyError(
+    private static let tlsRequiredError = ReplyError(
         number: 1045, state: "28000",
         message: Array(#"Access denied: this node takes clients by TLS alone (tls.clients is "require"); connect with TLS"#.utf8))
 
     private func logIn(_ response: HandshakeResponse, _ sequence: UInt8) {
-        guard service.environment.common.encryption.lets(channel) else { return refuse(Self.plain, sequence: sequence &+ 1) }
+        guard service.environment.sharedState.encryption.meetsTLSRequirement(channel) else { return refuse(Self.tlsRequiredError, sequence: sequence &+ 1) }
         replies.capabilities = response.capabilities.intersection(ServerCapabilities.capabilities)
         guard service.environment.settings.authentication == .accounts else {
-            guard response.auth.isEmpty else { return refuse(Self.noPassword, sequence: sequence &+ 1) }
+            guard response.authResponse.isEmpty else { return refuse(Self.unexpectedPasswordError, sequence: sequence &+ 1) }
             state = .serving
-            return begin(response.capabilities, collation: response.collation, database: response.database, sequence: sequence &+ 1)
+            return queueSessionSetup(response.capabilities, collation: response.collation, database: response.database, sequence: sequence &+ 1)
         }
-        let answer = nativeAnswer(response.auth, response.plugin)
-        prove(response.user, response.attributes, answer, Self.options(response.capabilities, response.collation), sequence: sequence) {
+        let answer = nativeAnswer(response.authResponse, response.plugin)
+        authenticate(response.user, response.attributes, answer, Self.loginOptions(response.capabilities, response.collation), sequence: sequence) {
             [self] error, sequence in
             if let error { return refuse(error, sequence: sequence) }
-            begin(response.capabilities, collation: response.collation, database: response.database, sequence: sequence)
+            queueSessionSetup(response.capabilities, collation: response.collation, database: response.database, sequence: sequence)
         }
     }
 
-    private static let noPassword = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
+    private static let unexpectedPasswordError = ReplyError(.auth, "this node asks for no password (authentication is \"none\"); leave it out")
 
     /// Logs in to the database, and relays its challenges to the client. `done` receives the error, if any, and the next sequence number.
-    private func prove(
-        _ user: [UInt8], _ attributes: [UInt8], _ answer: NativeAnswer?, _ options: LoginOptions, sequence: UInt8,
+    private func authenticate(
+        _ user: [UInt8], _ attributes: [UInt8], _ answer: NativePasswordResponse?, _ options: LoginOptions, sequence: UInt8,
         done: @escaping (ReplyError?, UInt8) -> Void
     ) {
         let handshake = ClientHandshake(attributes: attributes, answer, sequence: sequence) { [unowned self] in replies.send($0, sequence: $1) }
-        handshake.isNodesUser = LocalSocket.isSameUser(channel.descriptor)
+        handshake.isNodeSystemUser = LocalSocket.isSameUser(channel.descriptor)
         state = .loggingIn(handshake)
         session.logIn(user: String(decoding: user, as: UTF8.self), options, handshake) { [self] error in
             guard channel.isOpen else { return }
@@ -91,11 +91,11 @@ extension MySQLFrontEnd {
         }
     }
 
-    private func nativeAnswer(_ answer: [UInt8], _ plugin: [UInt8]?) -> NativeAnswer? {
-        plugin.map { $0.elementsEqual(Greeting.plugin.utf8) } ?? true ? NativeAnswer(salts: salts, answer: answer) : nil
+    private func nativeAnswer(_ answer: [UInt8], _ plugin: [UInt8]?) -> NativePasswordResponse? {
+        plugin.map { $0.elementsEqual(Greeting.authPluginName.utf8) } ?? true ? NativePasswordResponse(salts: salts, answer: answer) : nil
     }
 
-    private static func options(_ capabilities: Capabilities, _ collation: UInt8) -> LoginOptions {
+    private static func loginOptions(_ capabilities: Capabilities, _ collation: UInt8) -> LoginOptions {
         var options = LoginOptions(
             countsFoundRows: capabilities.contains(.foundRows), sendsFiles: capabilities.contains(.localFiles), collationNumber: collation)
         options.ignoresSpace = capabilities.contains(.ignoreSpace)
@@ -103,56 +103,56 @@ extension MySQLFrontEnd {
     }
 
     /// Queues the requests that apply the client's options and initial database. Their result is the reply to the login.
-    func begin(_ capabilities: Capabilities, collation: UInt8, database: [UInt8]?, sequence: UInt8) {
+    func queueSessionSetup(_ capabilities: Capabilities, collation: UInt8, database: [UInt8]?, sequence: UInt8) {
         session.allowMultipleStatements(capabilities.contains(.multiStatements))
-        replies.tracking = SessionTracking()
-        var ready = ReplyEncoding(kind: .done, sequence: sequence)
+        replies.sessionTracking = SessionTracking()
+        var ready = ReplyEncoding(kind: .okPacket, firstSequence: sequence)
         ready.closesOnError = true
-        ready.info = certificateProof()
-        ahead.append((.begin(Self.options(capabilities, collation), isDriver: true), database == nil ? ready : .nothing))
-        if let database { ahead.append((.sql(SQLText.use(database)), ready)) }
+        ready.okPacketInfo = certificateProof()
+        queuedRequests.append((.begin(Self.loginOptions(capabilities, collation), isDriver: true), database == nil ? ready : .noReply))
+        if let database { queuedRequests.append((.sql(SQLText.useStatement(database)), ready)) }
     }
 
     /// Lets a client verify the node's certificate without a CA. Computing this proof requires the password or its hash.
     ///
     /// Source: https://github.com/mariadb-corporation/mariadb-connector-c, `run_plugin_auth`
     private func certificateProof() -> [UInt8] {
-        guard let fingerprint = channel.transport?.fingerprint, let hash = session.verifiedCredential, let salt = salts.last else { return [] }
+        guard let fingerprint = channel.transport?.localCertificateHash, let hash = session.verifiedCredential, let salt = salts.last else { return [] }
         return [1] + Array(Digests.hex(Digests.sha256(hash + salt + fingerprint)).uppercased().utf8)
     }
 
     // MARK: COM_CHANGE_USER
 
     /// As in MariaDB, this limit prevents password guessing on one connection.
-    private static let failedChangesMax = 3
+    private static let failedUserChangesMax = 3
 
     func changeUser(_ change: ClientCommand.ChangeUser) {
-        guard failedChanges < Self.failedChangesMax else { return refuse(1047, "08S01", "Unknown command") }
+        guard failedUserChangeCount < Self.failedUserChangesMax else { return refuse(1047, "08S01", "Unknown command") }
         closeStatements()
         let collation = change.collation ?? 45
         guard service.environment.settings.authentication == .accounts else {
-            guard change.auth.isEmpty else { return ask(.fatal(Self.noPassword)) }
-            ask(.command(.reset), .nothing)
-            return begin(replies.capabilities, collation: collation, database: change.database, sequence: 1)
+            guard change.authResponse.isEmpty else { return enqueue(.fatal(Self.unexpectedPasswordError)) }
+            enqueue(.command(.reset), .noReply)
+            return queueSessionSetup(replies.capabilities, collation: collation, database: change.database, sequence: 1)
         }
-        changes.append(change)
-        ask(.logInAgain, .nothing)
+        pendingUserChanges.append(change)
+        enqueue(.logInAgain, .noReply)
     }
 
     /// Performs the next queued COM_CHANGE_USER. All earlier requests have been answered, and later ones wait until the login has finished.
-    func logInAgain() {
-        guard !changes.isEmpty else { return session.answer([]) }
-        let (change, capabilities) = (changes.removeFirst(), replies.capabilities)
+    func beginChangeOfUser() {
+        guard !pendingUserChanges.isEmpty else { return session.answer([]) }
+        let (change, capabilities) = (pendingUserChanges.removeFirst(), replies.capabilities)
         let collation = change.collation ?? 45
         channel.resumeReading()
-        prove(change.user, change.attributes, nativeAnswer(change.auth, change.plugin), Self.options(capabilities, collation), sequence: 0) {
+        authenticate(change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), Self.loginOptions(capabilities, collation), sequence: 0) {
             [self] error, sequence in
             if let error {
-                failedChanges += 1
+                failedUserChangeCount += 1
                 guard session.identity.isLoggedIn else { return refuse(error, sequence: sequence) }
                 replies.send(MySQLError(error).packet.payload, sequence: sequence)
             } else {
-                begin(capabilities, collation: collation, database: change.database, sequence: sequence)
+                queueSessionSetup(capabilities, collation: collation, database: change.database, sequence: sequence)
             }
             session.answer([])
         }

@@ -14,13 +14,13 @@ import TextProtocol
 /// One client connection of the MariaDB protocol. It decodes packets into requests.
 final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     enum State {
-        case greeted
+        case awaitingHandshake
         /// The database is authenticating the client.
         case loggingIn(ClientHandshake)
         case serving
         /// The node is streaming the binlog to the client, and ignores the client's further input.
-        case feeding(ReplicaFeed)
-        case over
+        case streamingBinlog(ReplicaFeed)
+        case closing
     }
 
     let service: ClientService
@@ -28,84 +28,84 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     let replies: MySQLReplies
     /// The salts that the client has received: the greeting's, then any from the database.
     var salts: [[UInt8]]
-    var packets: PacketReader
-    var state = State.greeted
+    var packetReader: PacketReader
+    var state = State.awaitingHandshake
     var statements = ClientStatements()
     /// The total size of the COM_STMT_SEND_LONG_DATA values that await an execution.
-    private var longBytes = 0
-    var changes: [ClientCommand.ChangeUser] = []
-    var failedChanges = 0
+    private var longDataBytes = 0
+    var pendingUserChanges: [ClientCommand.ChangeUser] = []
+    var failedUserChangeCount = 0
     private var replicaVariables = ReplicaVariables()
-    private var registration: (command: [UInt8], serverID: UInt32)?
+    private var replicaRegistration: (command: [UInt8], serverID: UInt32)?
     private var replySequence: UInt8 = 1
-    var ahead: [(request: ClientRequest, shape: ReplyEncoding)] = []
+    var queuedRequests: [(request: ClientRequest, shape: ReplyEncoding)] = []
     private(set) lazy var session = service.newSession(self, replies)
 
-    init(_ service: ClientService, _ channel: Channel) throws(Digests.NoRandomness) {
+    init(_ service: ClientService, _ channel: Channel) throws(Digests.RandomSourceError) {
         self.service = service
         self.channel = channel
         replies = MySQLReplies(channel)
-        packets = PacketReader(payloadBytesMax: service.environment.packetBytesMax)
-        salts = [try Digests.random(Greeting.saltBytes).map { $0 % 126 + 1 }]
-        channel.highWater = service.environment.settings.limits.outputBufferBytes
-        channel.budget = service.environment.common.output
-        replies.sessionStatus = { [weak self] in self?.session.status(reported: $0) ?? [] }
+        packetReader = PacketReader(payloadBytesMax: service.environment.packetBytesMax)
+        salts = [try Digests.randomBytes(Greeting.saltBytes).map { $0 % 126 + 1 }]
+        channel.highWaterBytes = service.environment.settings.limits.outputBufferBytes
+        channel.outputBudget = service.environment.sharedState.outputBudget
+        replies.sessionStatus = { [weak self] in self?.session.statusFlags(reported: $0) ?? [] }
     }
 
-    func greet() {
+    func sendGreeting() {
         let greeting = Greeting(
             serverVersion: service.environment.serverVersion, connectionID: session.connectionID, salt: salts[0],
-            capabilities: service.environment.common.encryption.servesClients
+            capabilities: service.environment.sharedState.encryption.offersClientTLS
                 ? ServerCapabilities.capabilities.union(.tls) : ServerCapabilities.capabilities,
-            collation: service.environment.greeting.collation, status: service.environment.greeting.status)
+            collation: service.environment.handshakeDefaults.collation, status: service.environment.handshakeDefaults.status)
         replies.send(greeting.payload, sequence: 0)
-        service.environment.loop.after(milliseconds: Authenticator.loginMs) { [weak self] in
+        service.environment.loop.after(milliseconds: Authenticator.loginTimeoutMs) { [weak self] in
             // The login deadline applies even if part of the handshake response has arrived.
-            if let self, case .greeted = self.state { self.channel.close() }
+            if let self, case .awaitingHandshake = self.state { self.channel.close() }
         }
     }
 
     // MARK: The channel
 
     func received(_ bytes: UnsafeRawBufferPointer) {
-        if case .over = state { return }
+        if case .closing = state { return }
         // A replica sends only acknowledgements or COM_QUIT, after which it closes the connection anyway.
-        if case .feeding = state { return }
-        let isInStep = replies.isInStep
-        packets.payloadBytesMax = service.environment.packetBytesMax
+        if case .streamingBinlog = state { return }
+        let isInStep = replies.hasNoPendingReplies
+        packetReader.payloadBytesMax = service.environment.packetBytesMax
         if let compression = replies.compression {
-            guard compression.take(bytes, bytesMax: service.environment.requestRoomBytes, { packets.append($0) }) else {
+            guard compression.decompress(bytes, bytesMax: service.environment.availableRequestBytes, { packetReader.append($0) }) else {
                 service.environment.log.warning("disconnected a client whose compressed requests are corrupt or exceed limits.allRequestBytes")
                 return channel.close()
             }
         } else {
-            packets.append(bytes)
+            packetReader.append(bytes)
         }
-        if replies.awaitsFile { readFile() }
+        if replies.awaitsLocalFile { forwardLocalFilePackets() }
         switch state {
-        case .greeted: readLogin()
-        case .loggingIn(let handshake): readAnswer(handshake)
-        case .serving, .feeding, .over: break
+        case .awaitingHandshake: readHandshakeResponse()
+        case .loggingIn(let handshake): readAuthResponse(handshake)
+        case .serving, .streamingBinlog, .closing: break
         }
         session.received(isInStep: isInStep)
     }
 
     func inputEnded() {
         session.inputEnded()
-        if channel.isOpen { channel.watchPeer() }
+        if channel.isOpen { channel.closeWhenPeerIsGone() }
     }
 
-    func drained() { if case .feeding(let feed) = state { feed.drained() } else { session.drained() } }
-    func ended(_ end: ChannelEnd) {
-        if case .loggingIn(let handshake) = state { handshake.leave() }
-        if case .feeding(let feed) = state { feed.close() }
-        session.ended()
+    func outputDrained() { if case .streamingBinlog(let feed) = state { feed.drained() } else { session.sendBufferDrained() } }
+    func channelClosed(_ end: ChannelCloseReason) {
+        if case .loggingIn(let handshake) = state { handshake.abort() }
+        if case .streamingBinlog(let feed) = state { feed.close() }
+        session.connectionEnded()
     }
 
     /// Passes the packets of a LOAD DATA LOCAL file to the session.
-    private func readFile() {
+    private func forwardLocalFilePackets() {
         do throws(PacketError) {
-            while replies.awaitsFile, let (part, sequence) = try packets.next({ ([UInt8]($0), $1) }) {
+            while replies.awaitsLocalFile, let (part, sequence) = try packetReader.next({ ([UInt8]($0), $1) }) {
                 replies.filePartReceived(isLast: part.isEmpty, sequence: sequence)
                 session.received(file: part)
             }
@@ -118,160 +118,160 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     func nextRequest(bytesMax: Int) -> ClientRequest? {
         while true {
-            if !ahead.isEmpty {
-                let next = ahead.removeFirst()
-                replies.expect(next.shape)
+            if !queuedRequests.isEmpty {
+                let next = queuedRequests.removeFirst()
+                replies.expectReply(next.shape)
                 return next.request
             }
-            guard case .serving = state, !replies.awaitsFile else { return nil }
+            guard case .serving = state, !replies.awaitsLocalFile else { return nil }
             do throws(PacketError) {
                 let capabilities = replies.capabilities
-                guard let (command, sequence) = try packets.next({ (ClientCommand(payload: $0, capabilities: capabilities), $1) }) else {
+                guard let (command, sequence) = try packetReader.next({ (ClientCommand(payload: $0, capabilities: capabilities), $1) }) else {
                     return nil
                 }
                 replySequence = sequence &+ 1
-                take(command)
+                handleCommand(command)
             } catch {
-                state = .over
-                replies.expect(.result)
+                state = .closing
+                replies.expectReply(.result)
                 return .fatal(ReplyError(.lineTooLong, "\(error)"))
             }
         }
     }
 
-    func ask(_ request: ClientRequest, _ shape: ReplyEncoding = .result) { ahead.append((request, shape.beginning(at: replySequence))) }
-    private func ask(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { ask(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
+    func enqueue(_ request: ClientRequest, _ shape: ReplyEncoding = .result) { queuedRequests.append((request, shape.withFirstSequence(at: replySequence))) }
+    private func enqueue(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { enqueue(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
     func refuse(_ number: UInt16, _ state: String, _ message: String) {
-        ask(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
+        enqueue(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
     }
 
-    private func take(_ command: ClientCommand) {
+    private func handleCommand(_ command: ClientCommand) {
         switch command {
-        case .quit: ask(.command(.quit), .nothing)
-        case .ping: ask(.command(.ping), .done)
+        case .quit: enqueue(.command(.quit), .noReply)
+        case .ping: enqueue(.command(.ping), .okPacket)
         case .query(let sql):
-            if answerReplica(sql) || replies.answersWarningsQuery(to: sql) { return }
-            let sql = replies.tracking.taken(from: sql, session.lexicalMode)
-            ask(DotCommand.request(sql) ?? .sql(sql), ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
-        case .enterDatabase(let name): ask(.sql(SQLText.use(name)))
-        case .listFields(let table, let pattern): ask(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fields))
-        case .refresh(let what): refresh(what)
-        case .statistics: ask(ServerCapabilities.statistics, .text)
-        case .listProcesses: ask("SHOW PROCESSLIST")
-        case .kill(let id): ask("KILL \(id)")
+            if answerReplicaSetupQuery(sql) || replies.answerWarningsQuery(to: sql) { return }
+            let sql = replies.sessionTracking.extractSettings(from: sql, session.lexicalMode)
+            enqueue(DotCommand.parse(sql) ?? .sql(sql), ReplyEncoding(kind: .result, isCall: ReplyEncoding.isCall(sql)))
+        case .enterDatabase(let name): enqueue(.sql(SQLText.useStatement(name)))
+        case .listFields(let table, let pattern): enqueue(.statement(table + [0] + pattern, .fieldList), ReplyEncoding(kind: .fieldList))
+        case .refresh(let what): enqueueFlush(what)
+        case .statistics: enqueue(ServerCapabilities.statisticsQuery, .bareString)
+        case .listProcesses: enqueue("SHOW PROCESSLIST")
+        case .kill(let id): enqueue("KILL \(id)")
         case .setMultiStatements(let isOn):
             session.allowMultipleStatements(isOn)
-            ask(.command(.ping), ReplyEncoding(kind: .end))
-        case .resetConnection: reset(then: ReplyEncoding.done, database: session.database)
+            enqueue(.command(.ping), ReplyEncoding(kind: .eofPacket))
+        case .resetConnection: resetSession(then: ReplyEncoding.okPacket, database: session.database)
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
-        case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.values(payload)) }
+        case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.executionValues(payload)) }
         case .executeBulk(let id, let payload): execute(id, "EXECUTE") { .execution($0.bulkValues(payload)) }
         case .sendLongData(let id, let parameter, let bytes):
-            guard let statement = statements[id], statement.longBytes <= service.environment.packetBytesMax else { return }
-            longBytes += bytes.count
-            statement.add(bytes, to: parameter)
+            guard let statement = statements[id], statement.longDataBytes <= service.environment.packetBytesMax else { return }
+            longDataBytes += bytes.count
+            statement.appendLongData(bytes, to: parameter)
         case .closeStatement(let id):
             guard let statement = statements.close(id) else { return }
-            longBytes -= statement.longBytes
-            if statement.hasCursor { ask(.closeCursor(statement.id), .nothing) }
+            longDataBytes -= statement.longDataBytes
+            if statement.hasCursor { enqueue(.closeCursor(statement.id), .noReply) }
         case .resetStatement(let id):
-            guard let statement = statements[id] else { return refuseUnknown(id, "RESET") }
-            longBytes -= statement.longBytes
-            statement.dropLong()
-            ask(statement.hasCursor ? .closeCursor(statement.id) : .command(.ping), .done)
+            guard let statement = statements[id] else { return refuseUnknownStatement(id, "RESET") }
+            longDataBytes -= statement.longDataBytes
+            statement.discardLongData()
+            enqueue(statement.hasCursor ? .closeCursor(statement.id) : .command(.ping), .okPacket)
         case .fetch(let id, let rows):
-            guard let statement = statements[id] else { return refuseUnknown(id, "FETCH") }
-            ask(.statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))), ReplyEncoding(kind: .fetched))
+            guard let statement = statements[id] else { return refuseUnknownStatement(id, "FETCH") }
+            enqueue(.statement([], .fetch(StatementCursor(statement: statement.id, rows: rows))), ReplyEncoding(kind: .fetchedRows))
         case .registerReplica(let command, let serverID):
-            registration = (command, serverID)
-            ask(.command(.ping), .done)
-        case .dumpBinlog(let command): feed(command)
+            replicaRegistration = (command, serverID)
+            enqueue(.command(.ping), .okPacket)
+        case .dumpBinlog(let command): startBinlogStream(command)
         case .unknown(let code): refuse(1047, "08S01", "Unknown command \(code)")
         }
     }
 
-    private func refresh(_ what: UInt8) {
-        let names = ServerCapabilities.refreshed(what)
+    private func enqueueFlush(_ what: UInt8) {
+        let names = ServerCapabilities.flushOptions(what)
         guard let last = names.last else { return refuse(1047, "08S01", "Unknown command: FLUSH by bits \(what)") }
-        for name in names.dropLast() { ask("FLUSH \(name)", .nothing) }
-        ask("FLUSH \(last)")
+        for name in names.dropLast() { enqueue("FLUSH \(name)", .noReply) }
+        enqueue("FLUSH \(last)")
     }
 
     /// Resets the session's state, but keeps its current database.
-    private func reset(then shape: ReplyEncoding, database: [UInt8]?) {
-        replies.tracking = SessionTracking()
+    private func resetSession(then shape: ReplyEncoding, database: [UInt8]?) {
+        replies.sessionTracking = SessionTracking()
         closeStatements()
-        ask(.command(.reset), database == nil ? shape : .nothing)
-        if let database { ask(.sql(SQLText.use(database)), shape) }
+        enqueue(.command(.reset), database == nil ? shape : .noReply)
+        if let database { enqueue(.sql(SQLText.useStatement(database)), shape) }
     }
 
     // MARK: Replicas
 
     /// Answers a replica's setup queries. The variables that it sets are saved for the connection that will stream the binlog.
-    private func answerReplica(_ sql: [UInt8]) -> Bool {
-        guard replies.isInStep, ahead.isEmpty, let answer = replicaVariables.answer(to: sql) else { return false }
-        replies.expect(.result)
+    private func answerReplicaSetupQuery(_ sql: [UInt8]) -> Bool {
+        guard replies.hasNoPendingReplies, queuedRequests.isEmpty, let answer = replicaVariables.answer(to: sql) else { return false }
+        replies.expectReply(.result)
         switch answer {
         case .ok: replies.ended(ResultEnd())
-        case .value(let column, let value): replies.table([column], [[value]])
+        case .value(let column, let value): replies.writeTable([column], [[value]])
         }
         return true
     }
 
-    private func feed(_ dump: [UInt8]) {
-        guard replies.isInStep, let feed = ReplicaFeed(channel, session, replicaVariables, registration: registration?.command, dump: dump) else {
+    private func startBinlogStream(_ dump: [UInt8]) {
+        guard replies.hasNoPendingReplies, let feed = ReplicaFeed(channel, session, replicaVariables, registration: replicaRegistration?.command, dump: dump) else {
             return refuse(1236, "HY000", "this node's binlog can't be read now; try again shortly")
         }
-        state = .feeding(feed)
-        session.becameReplica(serverID: registration?.serverID ?? 0)
+        state = .streamingBinlog(feed)
+        session.registerAsReplica(serverID: replicaRegistration?.serverID ?? 0)
     }
 
     // MARK: Prepared statements
 
     private func prepare(_ sql: [UInt8]) {
-        let sql = replies.tracking.taken(from: sql, session.lexicalMode)
+        let sql = replies.sessionTracking.extractSettings(from: sql, session.lexicalMode)
         guard !statements.isFull else {
             return refuse(1461, "42000", "Can't create more than max_prepared_stmt_count statements (current value: \(ClientStatements.countMax))")
         }
-        ask(.statement(sql, .preparation), ReplyEncoding(kind: .preparation(statements.add(sql))))
+        enqueue(.statement(sql, .preparation), ReplyEncoding(kind: .preparation(statements.add(sql))))
     }
 
     private func execute(_ id: UInt32, _ verb: String, _ form: (ClientStatement) -> StatementForm) {
-        guard let statement = statements[id] else { return refuseUnknown(id, verb) }
-        longBytes -= statement.longBytes
-        guard statement.longBytes <= service.environment.packetBytesMax else {
-            statement.dropLong()
+        guard let statement = statements[id] else { return refuseUnknownStatement(id, verb) }
+        longDataBytes -= statement.longDataBytes
+        guard statement.longDataBytes <= service.environment.packetBytesMax else {
+            statement.discardLongData()
             return refuse(
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
             )
         }
         let (form, isCall) = (form(statement), ReplyEncoding.isCall(statement.sql))
-        ask(.statement(statement.sql, form), ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
+        enqueue(.statement(statement.sql, form), ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
     }
 
     func closeStatements() {
         statements.closeAll()
-        longBytes = 0
+        longDataBytes = 0
     }
 
-    private func refuseUnknown(_ id: UInt32, _ verb: String) {
+    private func refuseUnknownStatement(_ id: UInt32, _ verb: String) {
         refuse(1243, "HY000", "Unknown prepared statement handler (\(id)) given to \(verb)")
     }
 
     // MARK: Control
 
-    func lastRequest() -> ClientRequest? { nil }
-    var unreadBytes: Int { packets.heldBytes + longBytes + (replies.compression?.heldBytes ?? 0) }
+    func requestAtEndOfInput() -> ClientRequest? { nil }
+    var unreadBytes: Int { packetReader.allocatedBytes + longDataBytes + (replies.compression?.bufferedInputBytes ?? 0) }
     /// Discards a partly received request. The client gets an error and is disconnected, because it cannot tell which request was dropped.
-    func dropUnfinished() -> Bool {
+    func dropIncompleteRequest() -> Bool {
         guard case .serving = state else { return false }
-        state = .over
-        packets = PacketReader(payloadBytesMax: 0)
+        state = .closing
+        packetReader = PacketReader(payloadBytesMax: 0)
         closeStatements()
         var last = ReplyEncoding.result
         last.closesOnError = true
-        replies.expect(last)
+        replies.expectReply(last)
         return true
     }
     func perform(_ command: Command) { session.answer(ReplyError(.badRequest, "this command is not available over this protocol")) }
@@ -280,7 +280,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     var host: PeerHost { PeerHost(of: channel.descriptor) }
     var remoteAddress: String? { PeerHost.remoteAddress(of: channel.descriptor) }
     var transport: (any Transport)? { channel.transport }
-    var stuckSinceMs: Int? { channel.stuckSinceMs }
+    var repliesUnreadSinceMs: Int? { channel.outputStalledSinceMs }
     func closeWhenSent() { replies.closeWhenSent() }
     func close() { channel.close() }
 }

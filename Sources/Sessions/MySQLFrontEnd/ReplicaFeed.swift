@@ -17,14 +17,14 @@ final class ReplicaFeed: BinlogRelayOwner {
         relay = BinlogRelay(channel.loop, target, variables, registration: registration, dump: dump, for: self)
     }
 
-    func mayBegin(_ transaction: GTID) -> Bool { session.maySend(transaction) { [weak self] in self?.relay?.resume() } }
+    func mayBegin(_ transaction: GTID) -> Bool { session.maySendToReplica(transaction) { [weak self] in self?.relay?.resume() } }
 
-    func relayed(_ piece: PayloadChunk) -> Bool {
+    func receiveRelayedChunk(_ piece: PayloadChunk) -> Bool {
         channel.write { out in
-            if let bytes = piece.packetBytes { PacketWriter.head(bytes: bytes, sequence: &sequence, into: &out) }
+            if let bytes = piece.packetBytes { PacketWriter.appendHeader(bytes: bytes, sequence: &sequence, into: &out) }
             out.append(contentsOf: piece.bytes)
         }
-        return !channel.isFull
+        return !channel.isOutputFull
     }
 
     func drained() { relay?.resume() }

@@ -11,13 +11,13 @@ enum ServerCapabilities {
     ]
 
     /// Returns the FLUSH options for the bits of COM_REFRESH, or none if any bit is unknown.
-    static func refreshed(_ bits: UInt8) -> [String] {
+    static func flushOptions(_ bits: UInt8) -> [String] {
         let known = ["PRIVILEGES", "LOGS", "TABLES", "HOSTS", "STATUS"]
         return bits >> known.count == 0 ? known.indices.filter { bits & 1 << $0 != 0 }.map { known[$0] } : []
     }
 
     /// A query that builds the reply to COM_STATISTICS as one value.
-    static let statistics = """
+    static let statisticsQuery = """
         SELECT CONCAT('Uptime: ', MAX(IF(VARIABLE_NAME='UPTIME',VARIABLE_VALUE,0)), '  Threads: ', \
         MAX(IF(VARIABLE_NAME='THREADS_CONNECTED',VARIABLE_VALUE,0)), '  Questions: ', MAX(IF(VARIABLE_NAME='QUESTIONS',VARIABLE_VALUE,0)), \
         '  Slow queries: ', MAX(IF(VARIABLE_NAME='SLOW_QUERIES',VARIABLE_VALUE,0)), '  Opens: ', MAX(IF(VARIABLE_NAME='OPENED_TABLES',VARIABLE_VALUE,0)), \

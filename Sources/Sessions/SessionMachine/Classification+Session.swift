@@ -9,7 +9,7 @@ extension Classification {
     ]
 
     /// The classification of a request that changes nothing whatever its text is, such as a prepare or a fetch.
-    package static let effectless: Classification = {
+    package static let withoutEffects: Classification = {
         var kind = Classification()
         (kind.classes, kind.statementCount) = (StatementClasses(.read), 1)
         return kind
@@ -18,31 +18,31 @@ extension Classification {
     /// Whether the statement may change data, or takes locks as a write does.
     package var isWrite: Bool { !classes.isSubset(of: Self.readOnlyClasses) }
 
-    var writesOrControlsTransaction: Bool { isWrite || transaction != nil }
+    var writesOrControlsTransaction: Bool { isWrite || transactionVerb != nil }
 
     /// A function or a prepared statement may change data although the text looks like a query.
-    var mayChangeData: Bool { transaction == nil && (isWrite || !facts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared])) }
+    var mayChangeData: Bool { transactionVerb == nil && (isWrite || !sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared])) }
 
     /// Whether the statement may commit. Such a statement may wait for a quorum, and must not be interrupted.
     package var mayCommit: Bool {
-        writesOrControlsTransaction || !facts.isDisjoint(with: [.callsFunction, .callsRoutine, .implicitlyCommits, .executesPrepared])
+        writesOrControlsTransaction || !sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine, .implicitlyCommits, .executesPrepared])
     }
 
     /// Whether the reply may reveal data without waiting for a commit, as the reply of a read or a procedure does.
-    var mayShowData: Bool {
-        transaction == nil && (!classes.isSubset(of: Self.classesWithoutRows) || !facts.isDisjoint(with: [.callsRoutine, .executesPrepared]))
+    var mayReturnData: Bool {
+        transactionVerb == nil && (!classes.isSubset(of: Self.classesWithoutRows) || !sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]))
     }
 
     /// A routine call that names a user variable counts too, because a routine may assign its arguments.
     var assignsUserVariable: Bool {
-        !facts.isDisjoint(with: [.setsUserVariable, .assignsUserVariable]) || facts.isSuperset(of: [.callsRoutine, .readsUserVariable])
+        !sessionFacts.isDisjoint(with: [.setsUserVariable, .assignsUserVariable]) || sessionFacts.isSuperset(of: [.callsRoutine, .readsUserVariable])
     }
 
-    var beginsWriteTransaction: Bool { transaction == .begin(readOnly: false) || transaction == .setAutocommit(false) }
+    var beginsWriteTransaction: Bool { transactionVerb == .begin(readOnly: false) || transactionVerb == .setAutocommit(false) }
 
     /// Whether the statement begins a transaction in which the client expects its next statements to run.
     var opensTransaction: Bool {
-        switch transaction {
+        switch transactionVerb {
         case .begin?, .setAutocommit(false)?, .xa?, .commit(chain: true)?, .rollback(chain: true)?: true
         case .commit(chain: false)?, .rollback(chain: false)?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setAutocommit(true)?,
             .setCharacteristics?, nil:
@@ -50,17 +50,17 @@ extension Classification {
         }
     }
 
-    var endsWithoutCommit: Bool { rollsBack || transaction == .rollbackToSavepoint || transaction == .begin(readOnly: true) }
+    var endsWithoutCommit: Bool { rollsBack || transactionVerb == .rollbackToSavepoint || transactionVerb == .begin(readOnly: true) }
 
-    package var mayEndInCommit: Bool {
-        if !facts.isDisjoint(with: [.implicitlyCommits, .callsRoutine, .executesPrepared]) || classes.contains(.opaque) { return true }
-        if classes.contains(.transaction), statementCount > 1 || transaction == nil { return true }
-        return transaction?.commits ?? false
+    package var mayCommitTransaction: Bool {
+        if !sessionFacts.isDisjoint(with: [.implicitlyCommits, .callsRoutine, .executesPrepared]) || classes.contains(.opaque) { return true }
+        if classes.contains(.transaction), statementCount > 1 || transactionVerb == nil { return true }
+        return transactionVerb?.commits ?? false
     }
 
-    package var endsTransaction: Bool { if case .commit? = transaction { true } else { rollsBack } }
+    package var endsTransaction: Bool { if case .commit? = transactionVerb { true } else { rollsBack } }
 
-    var rollsBack: Bool { if case .rollback? = transaction { true } else { false } }
+    var rollsBack: Bool { if case .rollback? = transactionVerb { true } else { false } }
 }
 
 extension TransactionVerb {

@@ -7,11 +7,11 @@ package struct Execution {
     package let statement: Statement
     package let location: Location
     /// For local execution: how to store the transaction ID that the client gave.
-    package var idPlan: TransactionIDPlan?
+    package var transactionIDPlan: TransactionIDPlan?
     /// For local execution: the error that replaces the server's "unknown table" error.
     package var unknownTableError: ReplyError?
     /// For execution on the master: the requests to send before the statement, such as its transaction ID.
-    var prelude: [ForwardingStep] = []
+    var precedingSteps: [ForwardingStep] = []
     /// For a COMMIT on the master: the ID that the transaction already has.
     var commitID: TransactionID?
     /// For execution on the master: whether the statement may be sent again if its reply is lost.

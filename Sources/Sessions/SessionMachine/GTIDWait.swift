@@ -5,20 +5,20 @@ import ClusterModel
 /// MariaDB waits only for replicated transactions, so it would never see one of its own. An application that carries a position from one
 /// node to another cannot know which node is the master.
 struct GTIDWait: Equatable {
-    private static let prefix = Array("select master_gtid_wait".utf8)
-    private static let bytesMax = 200
-    private static let secondsMax = 86_400.0
+    private static let statementPrefix = Array("select master_gtid_wait".utf8)
+    private static let statementBytesMax = 200
+    private static let timeoutSecondsMax = 86_400.0
 
     let position: Position
-    let milliseconds: Int
+    let timeoutMs: Int
     /// The function call as the client wrote it. It becomes the name of the result column.
-    private let call: ArraySlice<UInt8>
+    private let callText: ArraySlice<UInt8>
 
     /// Returns nil unless the SQL is a single call of MASTER_GTID_WAIT with literal arguments.
     init?(_ sql: [UInt8]) {
-        let count = Self.prefix.count
-        guard sql.count > count, sql.count <= Self.bytesMax, sql[7] | 0x20 == Self.prefix[7],
-            zip(sql, Self.prefix).allSatisfy({ $0 | 0x20 == $1 | 0x20 })
+        let count = Self.statementPrefix.count
+        guard sql.count > count, sql.count <= Self.statementBytesMax, sql[7] | 0x20 == Self.statementPrefix[7],
+            zip(sql, Self.statementPrefix).allSatisfy({ $0 | 0x20 == $1 | 0x20 })
         else { return nil }
         let rest = String(decoding: sql[count...], as: UTF8.self).split(separator: ";", omittingEmptySubsequences: true).first ?? ""
         let trimmed = rest.filter { $0 != " " }
@@ -27,12 +27,12 @@ struct GTIDWait: Equatable {
         guard let text = values.first, text.count > 2, text.first == text.last, "'\"".contains(text.first ?? "-"), values.count <= 2,
             let gtid = GTID(text.dropFirst().dropLast())
         else { return nil }
-        guard let seconds = values.count == 1 ? Self.secondsMax : Double(values[1]), seconds >= 0 else { return nil }
+        guard let seconds = values.count == 1 ? Self.timeoutSecondsMax : Double(values[1]), seconds >= 0 else { return nil }
         position = Position(gtid)
-        milliseconds = Int(min(seconds, Self.secondsMax) * 1000)
-        call = sql["select ".utf8.count..<(count + rest.utf8.count)]
+        timeoutMs = Int(min(seconds, Self.timeoutSecondsMax) * 1000)
+        callText = sql["select ".utf8.count..<(count + rest.utf8.count)]
     }
 
     /// Returns a SELECT of the function's result: 0 if the position was reached, -1 on timeout.
-    func query(isReached: Bool) -> [UInt8] { Array("SELECT \(isReached ? 0 : -1) AS `".utf8) + call + [UInt8(ascii: "`")] }
+    func resultQuery(isReached: Bool) -> [UInt8] { Array("SELECT \(isReached ? 0 : -1) AS `".utf8) + callText + [UInt8(ascii: "`")] }
 }

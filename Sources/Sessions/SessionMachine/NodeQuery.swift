@@ -16,11 +16,11 @@ package enum NodeQuery: Equatable {
     /// Returns the column name if the statement reads only `@@last_gtid`.
     static func lastGTIDColumn(_ statement: Statement) -> String? {
         let sql = statement.sql
-        guard statement.kind.facts.contains(.readsLastGTID), sql.count < 40, !sql.dropLast().contains(UInt8(ascii: ";")) else { return nil }
+        guard statement.classification.sessionFacts.contains(.readsLastGTID), sql.count < 40, !sql.dropLast().contains(UInt8(ascii: ";")) else { return nil }
         return ["SELECT @@LAST_GTID": "@@last_gtid", "SELECT @@SESSION.LAST_GTID": "@@session.last_gtid"][SQLText.firstWords(3, of: sql)]
     }
 
-    static func tlsStatus(_ sql: [UInt8]) -> NodeQuery? {
+    static func parseTLSStatusQuery(_ sql: [UInt8]) -> NodeQuery? {
         guard sql.count < 80, sql.count > 20, sql[1] | 0x20 == UInt8(ascii: "h") else { return nil }
         let tokens = SQLText.firstWords(6, of: sql).split(separator: " ").filter { !["SESSION", "LOCAL"].contains($0) }
         guard tokens.count == 4, tokens[...2] == ["SHOW", "STATUS", "LIKE"] else { return nil }

@@ -3,29 +3,29 @@ package import ClusterModel
 /// How recent the data of a session's reads must be.
 package struct ReadPolicy {
     /// The master confirmed its leadership at `position`. This covers the requests up to `lastRequestNumber`, which had arrived before.
-    private struct Confirmation {
+    private struct LeadershipConfirmation {
         let position: Position
-        let lastRequest: UInt64
-        let roleChanges: Int
+        let lastRequestNumber: UInt64
+        let roleChangeCount: Int
     }
 
     package var consistency = ReadConsistency.session
     package var maxStalenessMs: Int?
-    private var confirmation: Confirmation?
+    private var confirmation: LeadershipConfirmation?
 
     package init() {}
 
-    mutating func confirmed(_ position: Position, lastRequest: UInt64, roleChanges: Int) {
-        confirmation = Confirmation(position: position, lastRequest: lastRequest, roleChanges: roleChanges)
+    mutating func recordConfirmation(_ position: Position, lastRequest: UInt64, roleChanges: Int) {
+        confirmation = LeadershipConfirmation(position: position, lastRequestNumber: lastRequest, roleChangeCount: roleChanges)
     }
 
     /// Returns the position that a read must see, or nil if the master must first confirm its leadership.
-    package func position(forRequest number: UInt64, lastWrite: Position, roleChanges: Int) -> Position? {
+    package func requiredPosition(forRequest number: UInt64, lastWrite: Position, roleChanges: Int) -> Position? {
         switch consistency {
         case .local: return .start
         case .session: return lastWrite
         case .linearizable:
-            guard let confirmation, number <= confirmation.lastRequest, roleChanges == confirmation.roleChanges else { return nil }
+            guard let confirmation, number <= confirmation.lastRequestNumber, roleChanges == confirmation.roleChangeCount else { return nil }
             return max(confirmation.position, lastWrite)
         }
     }
@@ -34,7 +34,7 @@ package struct ReadPolicy {
         let subject = consistency == .linearizable ? "the position of a linearizable read," : "your write"
         return ReplyError(
             .staleRead,
-            "\(subject) \(position) is not applied on this node after \(context.node.readWaitMs) ms (it has \(context.applied)); "
+            "\(subject) \(position) is not applied on this node after \(context.node.readYourWritesWaitMs) ms (it has \(context.appliedPosition)); "
                 + "try again or read on the master")
     }
 

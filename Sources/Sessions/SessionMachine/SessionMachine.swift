@@ -29,21 +29,21 @@ package struct SessionMachine {
         case execute(Execution)
         /// Find out after this time whether the transaction committed, then call `commitLookedUp`.
         case lookUpCommit(TransactionID, afterMs: Int)
-        case adjust(SessionState.Adjustment)
+        case adjust(SessionState.ConnectionAdjustment)
         case reply(Reply)
     }
 
     package enum Reply: Equatable {
         /// The executor has already written the reply.
-        case written
+        case alreadyWritten
         case error(ReplyError)
         case ok(ResultEnd)
-        case answer(NodeQuery)
+        case answerFromNode(NodeQuery)
     }
 
     private enum Phase {
         case idle, classifying, backingOff
-        case confirming(Statement, lastRequest: UInt64, roleChanges: Int)
+        case confirmingLeadership(Statement, lastRequest: UInt64, roleChanges: Int)
         case awaitingPosition(Statement, Position, roleChanges: Int)
         case awaitingGTID(Statement, GTIDWait)
         case checkingStaleness(Statement)
@@ -59,8 +59,8 @@ package struct SessionMachine {
         var sql: [UInt8] = []
         var form = StatementForm.text
         var number: UInt64 = 0
-        var id: TransactionID?
-        var deadlineMs = 0
+        var transactionID: TransactionID?
+        var masterWaitDeadlineMs = 0
         var isFirstAttempt = true
         var hasLocalCursor = false
         /// Whether the statement may write to the local database while this node is master.
@@ -73,10 +73,10 @@ package struct SessionMachine {
     private static let backoffMs = 20
 
     package var state: SessionState
-    package var reads = ReadPolicy()
+    package var readPolicy = ReadPolicy()
     private var phase = Phase.idle
     private var request = Request()
-    private var killedRequest: UInt64?
+    private var killedRequestNumber: UInt64?
 
     package init(roleChanges: Int) { state = SessionState(roleChanges: roleChanges) }
 
@@ -93,59 +93,59 @@ package struct SessionMachine {
         _ sql: [UInt8], _ form: StatementForm, number: UInt64, hasLocalCursor: Bool = false, _ context: SessionContext
     ) -> [Action] {
         guard case .idle = phase else { return [] }
-        request = Request(sql: sql, form: form, number: number, deadlineMs: context.nowMs + context.node.clientWaitMs, hasLocalCursor: hasLocalCursor)
-        if form.runsText { request.id = state.ids.takeNext() }
-        return attempt(context)
+        request = Request(sql: sql, form: form, number: number, masterWaitDeadlineMs: context.nowMs + context.node.masterWaitMs, hasLocalCursor: hasLocalCursor)
+        if form.executesStatement { request.transactionID = state.transactionIDs.takeNextID() }
+        return attemptStatement(context)
     }
 
     package mutating func backoffEnded(_ context: SessionContext) -> [Action] {
         guard case .backingOff = phase else { return [] }
-        return attempt(context)
+        return attemptStatement(context)
     }
 
     package mutating func classified(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
         guard case .classifying = phase else { return [] }
         if let sql = verdict.statement?.sql { request.sql = sql }
-        if killedRequest == request.number { request.deadlineMs = 0 }
+        if killedRequestNumber == request.number { request.masterWaitDeadlineMs = 0 }
         if request.isFirstAttempt {
-            switch state.fateAfterLoss(of: verdict.statement?.kind) {
+            switch state.decideAfterLoss(of: verdict.statement?.classification) {
             case .run: break
-            case .refuse(let error): return fail(error)
+            case .refuse(let error): return replyWithError(error)
             case .switchAutocommitOff:
-                request.sql = Statement.autocommitOff
-                return attempt(context)
+                request.sql = Statement.autocommitOffSQL
+                return attemptStatement(context)
             }
         }
         var context = context
-        let change = state.followNode(context.node, &context.connection, before: verdict.statement?.kind ?? Classification())
-        let actions = change.error.map { fail($0) } ?? admit(verdict, context)
+        let change = state.adaptToNodeChanges(context.node, &context.connection, before: verdict.statement?.classification ?? Classification())
+        let actions = change.error.map { replyWithError($0) } ?? admitStatement(verdict, context)
         return change.adjustments.isEmpty ? actions : change.adjustments.map(Action.adjust) + actions
     }
 
     package mutating func positionConfirmed(_ result: Result<Position, ReplyError>, _ context: SessionContext) -> [Action] {
-        guard case .confirming(let statement, let lastRequest, let roleChanges) = phase else { return [] }
-        guard context.node.roleChanges == roleChanges else { return attemptAgain(context) }
+        guard case .confirmingLeadership(let statement, let lastRequest, let roleChanges) = phase else { return [] }
+        guard context.node.roleChangeCount == roleChanges else { return retryStatement(context) }
         switch result {
-        case .failure(let error): return backOff(context) ?? fail(error)
+        case .failure(let error): return backOff(context) ?? replyWithError(error)
         case .success(let position):
-            reads.confirmed(position, lastRequest: lastRequest, roleChanges: roleChanges)
-            return read(statement, context)
+            readPolicy.recordConfirmation(position, lastRequest: lastRequest, roleChanges: roleChanges)
+            return runConsistentRead(statement, context)
         }
     }
 
-    package mutating func waitEnded(isReached: Bool, _ context: SessionContext) -> [Action] {
+    package mutating func positionWaitEnded(isReached: Bool, _ context: SessionContext) -> [Action] {
         if case .awaitingGTID(let statement, let wait) = phase {
-            return runLocally(Statement(wait.query(isReached: isReached), statement.kind), context)
+            return runLocally(Statement(wait.resultQuery(isReached: isReached), statement.classification), context)
         }
         guard case .awaitingPosition(let statement, let position, let roleChanges) = phase else { return [] }
-        guard context.node.roleChanges == roleChanges else { return attemptAgain(context) }
-        return isReached ? readIfFresh(statement, context) : fail(reads.timeoutError(waitingFor: position, context))
+        guard context.node.roleChangeCount == roleChanges else { return retryStatement(context) }
+        return isReached ? readIfFresh(statement, context) : replyWithError(readPolicy.timeoutError(waitingFor: position, context))
     }
 
     /// - Parameter milliseconds: the greatest possible age of the local data, or nil if the node has not heard from a master yet.
     package mutating func stalenessMeasured(_ milliseconds: Int?, _ context: SessionContext) -> [Action] {
         guard case .checkingStaleness(let statement) = phase else { return [] }
-        return reads.stalenessError(milliseconds).map { fail($0) } ?? runLocally(statement, context)
+        return readPolicy.stalenessError(milliseconds).map { replyWithError($0) } ?? runLocally(statement, context)
     }
 
     package mutating func unavailabilityExplained(_ current: ReplyError?) -> [Action] {
@@ -157,17 +157,17 @@ package struct SessionMachine {
     package mutating func syntaxChecked(serverError: ReplyError?, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
         guard case .checkingSyntax(let gateError) = phase else { return [] }
         let code: ReplyError.Code? = if case .failed(let code) = outcome { code } else { nil }
-        let adjustments = state.failedLocally(.effectless, refusal: code, role: context.node.role)
+        let adjustments = state.recordLocalFailure(.withoutEffects, refusal: code, role: context.node.role)
         // ER_PARSE_ERROR, ER_ILLEGAL_VALUE_FOR_TYPE
         let replaces = [.database(1064), .database(1367), .node(.connectionLost)].contains(serverError?.code)
-        return adjustments.map(Action.adjust) + fail(replaces ? serverError ?? gateError : gateError)
+        return adjustments.map(Action.adjust) + replyWithError(replaces ? serverError ?? gateError : gateError)
     }
 
-    package mutating func executed(_ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+    package mutating func executionEnded(_ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
         guard case .executing(let statement, let location) = phase else { return [] }
         switch location {
-        case .local: return ranLocally(statement, outcome, context)
-        case .master: return ranOnMaster(statement, outcome, context)
+        case .local: return localExecutionEnded(statement, outcome, context)
+        case .master: return masterExecutionEnded(statement, outcome, context)
         }
     }
 
@@ -177,49 +177,49 @@ package struct SessionMachine {
         switch commit.resolution(outcome, nowMs: context.nowMs, isStopping: context.node.isStopping) {
         case .askAgain(let delayMs): return [.lookUpCommit(commit.id, afterMs: delayMs)]
         case .committed(let gtid):
-            state.master.commitResolved(lostOtherState: commit.lostOtherState)
-            return succeed(at: gtid.map { Position($0) } ?? context.applied)
+            state.forwarding.commitResolved(lostOtherState: commit.lostOtherState)
+            return replyWithOK(at: gtid.map { Position($0) } ?? context.appliedPosition)
         case .rolledBack:
-            state.master.commitResolved(lostOtherState: commit.lostOtherState)
-            return fail(.commitRolledBack)
+            state.forwarding.commitResolved(lostOtherState: commit.lostOtherState)
+            return replyWithError(.commitRolledBack)
         case .unknown:
-            state.forwardingEnded(.connectionLost, statement.kind)
-            return fail(.masterConnectionLost)
+            state.recordForwardingLoss(.connectionLost, statement.classification)
+            return replyWithError(.masterConnectionLost)
         }
     }
 
     /// Records a KILL of the request. If the request has not run yet, it never will.
-    package mutating func killed(request number: UInt64) { killedRequest = number }
+    package mutating func markKilled(request number: UInt64) { killedRequestNumber = number }
 
     /// Called when a KILL has cancelled the wait that `Action.awaitPosition` began.
-    package mutating func waitInterrupted() -> [Action] {
+    package mutating func positionWaitInterrupted() -> [Action] {
         switch phase {
-        case .awaitingPosition, .awaitingGTID: fail(.interrupted)
-        case .idle, .classifying, .backingOff, .confirming, .checkingStaleness, .explainingUnavailability, .checkingSyntax, .executing,
+        case .awaitingPosition, .awaitingGTID: replyWithError(.interrupted)
+        case .idle, .classifying, .backingOff, .confirmingLeadership, .checkingStaleness, .explainingUnavailability, .checkingSyntax, .executing,
             .resolvingCommit, .closed:
             []
         }
     }
 
-    package mutating func clientLeft() { (phase, request) = (.closed, Request()) }
+    package mutating func clientDisconnected() { (phase, request) = (.closed, Request()) }
 
     // MARK: Admission
 
-    private mutating func attempt(_ context: SessionContext) -> [Action] {
-        if case .fetch(let cursor) = request.form { return fetch(cursor, context) }
-        if let refusal = context.node.dataRefusal { return fail(refusal) }
+    private mutating func attemptStatement(_ context: SessionContext) -> [Action] {
+        if case .fetch(let cursor) = request.form { return fetchFromCursor(cursor, context) }
+        if let refusal = context.node.dataRefusal { return replyWithError(refusal) }
         if case .fieldList = request.form {
-            let statement = Statement(request.sql, .effectless, form: .fieldList)
-            return state.master.session.isPinned ? forward(statement) : read(statement, context)
+            let statement = Statement(request.sql, .withoutEffects, form: .fieldList)
+            return state.forwarding.session.isPinnedToMaster ? forwardToMaster(statement) : runConsistentRead(statement, context)
         }
-        if context.node.isStopping { return fail(.shuttingDown) }
+        if context.node.isStopping { return replyWithError(.shuttingDown) }
         phase = .classifying
         return [.classify(request.sql, request.form)]
     }
 
-    private mutating func attemptAgain(_ context: SessionContext) -> [Action] {
+    private mutating func retryStatement(_ context: SessionContext) -> [Action] {
         (request.isFirstAttempt, request.modeBeforeSetting) = (false, nil)
-        return attempt(context)
+        return attemptStatement(context)
     }
 
     /// Schedules another attempt while the statement waits for a master. Returns nil if it may not wait any longer.
@@ -227,37 +227,37 @@ package struct SessionMachine {
     /// A forwarded session waits only during a switchover or after the local database refused it. Otherwise its slave finds the new master.
     private mutating func backOff(_ context: SessionContext, wasRefusedLocally: Bool = false) -> [Action]? {
         let node = context.node
-        guard context.nowMs < request.deadlineMs, !node.isStopping, node.wasReady, !state.isForwarded || node.holdsWrites || wasRefusedLocally
+        guard context.nowMs < request.masterWaitDeadlineMs, !node.isStopping, node.hasEverBeenReady, !state.isForwarded || node.delaysNewWrites || wasRefusedLocally
         else { return nil }
         (phase, request.isFirstAttempt, request.modeBeforeSetting) = (.backingOff, false, nil)
         return [.backOff(milliseconds: Self.backoffMs)]
     }
 
-    private mutating func fetch(_ cursor: StatementCursor, _ context: SessionContext) -> [Action] {
-        let statement = Statement([], .effectless, form: request.form)
+    private mutating func fetchFromCursor(_ cursor: StatementCursor, _ context: SessionContext) -> [Action] {
+        let statement = Statement([], .withoutEffects, form: request.form)
         if state.local.pins.contains(.cursors), request.hasLocalCursor { return runLocally(statement, context) }
-        return context.node.role == .slave && state.master.session.pins.contains(.cursors) ? forward(statement) : fail(.noCursor(cursor.statement))
+        return context.node.role == .slave && state.forwarding.session.pins.contains(.cursors) ? forwardToMaster(statement) : replyWithError(.noCursor(cursor.statementID))
     }
 
-    private mutating func admit(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
+    private mutating func admitStatement(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
         if let actions = dropTemporaryTables(verdict, context) { return actions }
         if let error = verdict.refusal {
             // No master is known, so this node may soon be elected and then accept the statement.
             if context.node.role == .slave, !context.node.knowsMaster, verdict.isAllowedOnMaster, let wait = backOff(context) { return wait }
-            guard state.wantsSyntaxCheck(of: request.sql, refusedWith: error) else { return fail(error) }
+            guard state.wantsSyntaxCheck(of: request.sql, refusedWith: error) else { return replyWithError(error) }
             phase = .checkingSyntax(error)
             return [.checkSyntax(request.sql)]
         }
         guard var statement = verdict.statement else { preconditionFailure("the gate refuses a text that it cannot classify") }
-        switch verdict.otherReading {
-        case .failure(let error)?: return fail(error)
-        case .success(let other)?: if other.kind.isWrite { statement = other }
+        switch verdict.resultInMasterMode {
+        case .failure(let error)?: return replyWithError(error)
+        case .success(let other)?: if other.classification.isWrite { statement = other }
         case nil: break
         }
-        if let query = state.nodeQuery(statement) { return reply(.answer(query)) }
-        if request.isFirstAttempt, let error = state.checkTransactionID(request.id, statement.kind, role: context.node.role) { return fail(error) }
+        if let query = state.nodeQuery(statement) { return reply(.answerFromNode(query)) }
+        if request.isFirstAttempt, let error = state.checkTransactionID(request.transactionID, statement.classification, role: context.node.role) { return replyWithError(error) }
         // Check for a kill only after recording the ID. The rest of a killed statement's transaction is then refused, not run without the ID.
-        if isKilled(statement) { return fail(.interrupted) }
+        if isKilled(statement) { return replyWithError(.interrupted) }
         let adjustments = state.applyDefaultAutocommit(before: statement, context)
         let actions = dispatch(statement, context)
         return adjustments.isEmpty ? actions : adjustments.map(Action.adjust) + actions
@@ -266,138 +266,138 @@ package struct SessionMachine {
     /// A slave's client may drop its own temporary tables, which are on the master. The master runs the statement as DROP TEMPORARY TABLE,
     /// which can drop no other table.
     private mutating func dropTemporaryTables(_ verdict: GateVerdict, _ context: SessionContext) -> [Action]? {
-        guard let statement = verdict.statement, let names = statement.kind.droppedTables else { return nil }
+        guard let statement = verdict.statement, let names = statement.classification.droppedTablesRange else { return nil }
         switch context.node.role {
         case .slave:
-            let mayHaveThem = !state.isForwarded && !state.local.inTransaction && state.master.session.pins.mayHaveTemporaryTables
-            return mayHaveThem ? forward(statement) : nil
+            let mayHaveThem = !state.isForwarded && !state.local.inTransaction && state.forwarding.session.pins.mayHaveTemporaryTables
+            return mayHaveThem ? forwardToMaster(statement) : nil
         case .master:
             guard state.isForwarded, state.local.pins.mayHaveTemporaryTables, let refusal = verdict.refusal else { return nil }
-            request.unknownTableError = ReplyError(.dropRefused, "\(refusal.text); this session has no temporary table of that name")
+            request.unknownTableError = ReplyError(.dropRefused, "\(refusal.messageText); this session has no temporary table of that name")
             request.sql = Array("DROP TEMPORARY TABLE ".utf8) + statement.sql[names]
-            return attemptAgain(context)
+            return retryStatement(context)
         }
     }
 
     /// A kill does not cancel transaction control statements, because the statements after them depend on their effect.
-    private func isKilled(_ statement: Statement) -> Bool { killedRequest == request.number && statement.kind.transaction == nil }
+    private func isKilled(_ statement: Statement) -> Bool { killedRequestNumber == request.number && statement.classification.transactionVerb == nil }
 
     private mutating func dispatch(_ statement: Statement, _ context: SessionContext) -> [Action] {
-        if let target = statement.kind.killTarget {
-            guard target.isEmpty else { return reply(.answer(.kill(Array(statement.sql[target])))) }
+        if let target = statement.classification.killTargetRange {
+            guard target.isEmpty else { return reply(.answerFromNode(.kill(Array(statement.sql[target])))) }
             // Only the session's connection can evaluate a target that is an expression.
             let sql = Array("KILL SOFT ".utf8) + statement.sql[target.lowerBound...]
-            return runLocally(Statement(sql, statement.kind, form: statement.form), context)
+            return runLocally(Statement(sql, statement.classification, form: statement.form), context)
         }
-        switch StatementRouter(session: state, consistency: reads.consistency, context: context).route(statement) {
+        switch StatementRouter(session: state, consistency: readPolicy.consistency, context: context).route(statement) {
         case .local:
-            request.mayWrite = context.node.role == .master && statement.kind.writesOrControlsTransaction
+            request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
             return runLocally(statement, context)
         case .consistentRead:
-            request.mayWrite = context.node.role == .master && statement.kind.writesOrControlsTransaction
-            return read(statement, context)
+            request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
+            return runConsistentRead(statement, context)
         case .localAndReplayedOnMaster:
-            request.modeBeforeSetting = context.connection.mode
-            return read(statement, context)
-        case .master: return forward(statement)
+            request.modeBeforeSetting = context.connection.lexicalMode
+            return runConsistentRead(statement, context)
+        case .master: return forwardToMaster(statement)
         case .afterSwitchover: return backOff(context) ?? refuse(statement, .switchoverInProgress)
         case .afterPosition(let wait):
             phase = .awaitingGTID(statement, wait)
-            return [.awaitPosition(wait.position, timeoutMs: wait.milliseconds)]
+            return [.awaitPosition(wait.position, timeoutMs: wait.timeoutMs)]
         case .lostWithFormerMaster:
-            state.formerMasterLost(before: statement.kind)
-            return [.adjust(.closeMasterConnection)] + fail(.masterStateLost)
+            state.formerMasterLost(before: statement.classification)
+            return [.adjust(.closeMasterConnection)] + replyWithError(.masterStateLost)
         case .backToSlave:
-            state.ids.transactionMoved()
-            return fail(.noLongerMaster)
-        case .refused(let error): return fail(error)
+            state.transactionIDs.clearMissingID()
+            return replyWithError(.noLongerMaster)
+        case .refused(let error): return replyWithError(error)
         }
     }
 
     // MARK: Execution
 
     /// Runs a statement locally once the local data is as recent as the session's consistency level requires.
-    private mutating func read(_ statement: Statement, _ context: SessionContext) -> [Action] {
-        let roleChanges = context.node.roleChanges
-        guard let position = reads.position(forRequest: request.number, lastWrite: state.master.session.lastWrite, roleChanges: roleChanges) else {
-            phase = .confirming(statement, lastRequest: context.lastRequest, roleChanges: roleChanges)
+    private mutating func runConsistentRead(_ statement: Statement, _ context: SessionContext) -> [Action] {
+        let roleChanges = context.node.roleChangeCount
+        guard let position = readPolicy.requiredPosition(forRequest: request.number, lastWrite: state.forwarding.session.lastWritePosition, roleChanges: roleChanges) else {
+            phase = .confirmingLeadership(statement, lastRequest: context.lastRequestNumber, roleChanges: roleChanges)
             return [.confirmPosition]
         }
-        guard context.applied < position else { return readIfFresh(statement, context) }
+        guard context.appliedPosition < position else { return readIfFresh(statement, context) }
         phase = .awaitingPosition(statement, position, roleChanges: roleChanges)
-        return [.awaitPosition(position, timeoutMs: context.node.readWaitMs)]
+        return [.awaitPosition(position, timeoutMs: context.node.readYourWritesWaitMs)]
     }
 
     private mutating func readIfFresh(_ statement: Statement, _ context: SessionContext) -> [Action] {
-        guard reads.maxStalenessMs != nil, !state.local.inTransaction else { return runLocally(statement, context) }
+        guard readPolicy.maxStalenessMs != nil, !state.local.inTransaction else { return runLocally(statement, context) }
         phase = .checkingStaleness(statement)
         return [.measureStaleness]
     }
 
     private mutating func runLocally(_ statement: Statement, _ context: SessionContext) -> [Action] {
-        if isKilled(statement) { return fail(.interrupted) }
-        if let error = context.node.notReady {
+        if isKilled(statement) { return replyWithError(.interrupted) }
+        if let error = context.node.notReadyError {
             if let wait = backOff(context) { return wait }
             phase = .explainingUnavailability(statement, error)
             return [.explainUnavailability]
         }
-        let statement = statement.form.isPreparation ? Statement(statement.sql, .effectless, form: .preparation) : statement
+        let statement = statement.form.isPreparation ? Statement(statement.sql, .withoutEffects, form: .preparation) : statement
         var execution = Execution(statement: statement, location: .local, unknownTableError: request.unknownTableError.take())
         do throws(ReplyError) {
-            execution.idPlan = try state.willRunLocally(statement.kind, id: request.id, role: context.node.role)
+            execution.transactionIDPlan = try state.prepareLocalExecution(statement.classification, id: request.transactionID, role: context.node.role)
         } catch {
-            return fail(error)
+            return replyWithError(error)
         }
         phase = .executing(statement, .local)
         return [.execute(execution)]
     }
 
-    private mutating func forward(_ statement: Statement) -> [Action] {
+    private mutating func forwardToMaster(_ statement: Statement) -> [Action] {
         phase = .executing(statement, .master)
-        return [.execute(state.willForward(statement, id: request.id, consistency: reads.consistency))]
+        return [.execute(state.makeForwardedExecution(statement, id: request.transactionID, consistency: readPolicy.consistency))]
     }
 
-    private mutating func ranLocally(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+    private mutating func localExecutionEnded(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
         let (refusal, ending): (ReplyError.Code?, Reply)
         switch outcome {
         case .succeeded:
-            state.succeededLocally(statement, role: context.node.role)
+            state.recordLocalSuccess(statement, role: context.node.role)
             if let before = request.modeBeforeSetting, !statement.form.isPreparation {
-                state.master.settingMade(statement.sql, newMode: context.connection.mode == before ? nil : context.connection.mode)
+                state.forwarding.recordSetStatement(statement.sql, newMode: context.connection.lexicalMode == before ? nil : context.connection.lexicalMode)
             }
-            return reply(.written)
-        case .failed(let code): (refusal, ending) = (code, .written)
+            return reply(.alreadyWritten)
+        case .failed(let code): (refusal, ending) = (code, .alreadyWritten)
         case .rejected(let error):
             // The database refused a write as read-only. A retry can help only if this node is master or its role has just changed.
-            let mayHaveChanged = context.node.role == .master || context.node.roleChanges != state.roleChanges
+            let mayHaveChanged = context.node.role == .master || context.node.roleChangeCount != state.seenRoleChangeCount
             if mayHaveChanged, let wait = backOff(context, wasRefusedLocally: true) { return wait }
             (refusal, ending) = (error.code, .error(error))
         case .masterUnreachable, .stateLost, .connectionLost, .commitInDoubt: preconditionFailure("only forwarding ends like this")
         }
-        let adjustments = state.failedLocally(statement.kind, refusal: refusal, role: context.node.role)
-        if context.connection.hasTransactionID || !statement.kind.beginsWriteTransaction && !state.local.inTransaction {
-            state.ids.transactionMoved()
+        let adjustments = state.recordLocalFailure(statement.classification, refusal: refusal, role: context.node.role)
+        if context.connection.hasTransactionID || !statement.classification.beginsWriteTransaction && !state.local.inTransaction {
+            state.transactionIDs.clearMissingID()
         }
         return adjustments.map(Action.adjust) + reply(ending)
     }
 
-    private mutating func ranOnMaster(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
-        state.forwarded(statement, id: request.id, outcome)
+    private mutating func masterExecutionEnded(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
+        state.recordForwardedAttempt(statement, id: request.transactionID, outcome)
         switch outcome {
         case .masterUnreachable: if let wait = backOff(context) { return wait }
         case .commitInDoubt(let id, let lostOtherState):
-            let commit = LostCommit(id: id, lostOtherState: lostOtherState, deadlineMs: context.nowMs + context.node.clientWaitMs)
+            let commit = LostCommit(id: id, lostOtherState: lostOtherState, deadlineMs: context.nowMs + context.node.masterWaitMs)
             phase = .resolvingCommit(statement, commit)
             return [.lookUpCommit(id, afterMs: 0)]
         case .succeeded, .failed, .rejected, .connectionLost, .stateLost: break
         }
-        state.forwardingEnded(outcome, statement.kind)
+        state.recordForwardingLoss(outcome, statement.classification)
         return switch outcome {
-        case .succeeded, .failed: reply(.written)
-        case .rejected(let error): fail(error)
-        case .masterUnreachable(let reason): fail(.masterUnreachable(reason, servesReads: context.node.servesReads))
-        case .connectionLost, .commitInDoubt: state.lossCompletes(statement.kind) ? succeed(at: context.applied) : fail(.masterConnectionLost)
-        case .stateLost: state.lossCompletes(statement.kind) ? succeed(at: context.applied) : fail(.masterStateLost)
+        case .succeeded, .failed: reply(.alreadyWritten)
+        case .rejected(let error): replyWithError(error)
+        case .masterUnreachable(let reason): replyWithError(.masterUnreachable(reason, servesReads: context.node.servesReads))
+        case .connectionLost, .commitInDoubt: state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
+        case .stateLost: state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
         }
     }
 
@@ -405,18 +405,18 @@ package struct SessionMachine {
 
     /// Refuses a statement. If the statement would have begun a transaction, the rest of that transaction is refused too.
     private mutating func refuse(_ statement: Statement, _ error: ReplyError) -> [Action] {
-        state.refusedLocally(statement.kind, error.code)
-        return fail(error)
+        state.recordLocalRefusal(statement.classification, error.code)
+        return replyWithError(error)
     }
 
-    private mutating func fail(_ error: ReplyError) -> [Action] {
+    private mutating func replyWithError(_ error: ReplyError) -> [Action] {
         var error = error
-        if error.code == .node(.connectionLost), state.loss?.isCleanRollback == true { error.isRolledBack = true }
+        if error.code == .node(.connectionLost), state.stateLoss?.isCleanRollback == true { error.isRolledBack = true }
         return reply(.error(error))
     }
 
-    private mutating func succeed(at position: Position) -> [Action] {
-        reply(.ok(ResultEnd(status: state.master.session.isAutocommitOff ? [] : .autocommit, position: position)))
+    private mutating func replyWithOK(at position: Position) -> [Action] {
+        reply(.ok(ResultEnd(status: state.forwarding.session.isAutocommitOff ? [] : .autocommit, position: position)))
     }
 
     private mutating func reply(_ reply: Reply) -> [Action] {

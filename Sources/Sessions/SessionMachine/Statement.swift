@@ -5,32 +5,32 @@ package import StatementGate
 /// A client's statement and its classification. It is a class so that passing it on copies nothing.
 package final class Statement: Sendable {
     package let sql: [UInt8]
-    package let kind: Classification
+    package let classification: Classification
     package let form: StatementForm
 
-    package init(_ sql: [UInt8], _ kind: Classification, form: StatementForm = .text) { (self.sql, self.kind, self.form) = (sql, kind, form) }
+    package init(_ sql: [UInt8], _ kind: Classification, form: StatementForm = .text) { (self.sql, self.classification, self.form) = (sql, kind, form) }
 
-    package static let autocommitOff: [UInt8] = Array("SET autocommit=0".utf8)
+    package static let autocommitOffSQL: [UInt8] = Array("SET autocommit=0".utf8)
 
     /// Whether the statement changes autocommit and no other variable.
     var setsOnlyAutocommit: Bool {
-        guard case .setAutocommit? = kind.transaction else { return false }
-        return kind.statementCount == 1 && kind.facts == .setsSessionVariable && !sql.contains(UInt8(ascii: ","))
+        guard case .setAutocommit? = classification.transactionVerb else { return false }
+        return classification.statementCount == 1 && classification.sessionFacts == .setsSessionVariable && !sql.contains(UInt8(ascii: ","))
     }
 
     /// Whether the statement may assign DEFAULT. The classifier treats `SET autocommit=DEFAULT` as switching autocommit on.
     var mentionsDefault: Bool { String(decoding: sql, as: UTF8.self).uppercased().contains("DEFAULT") }
 
     /// Whether the statement is a single USE.
-    package var onlyChangesDatabase: Bool { kind.database != nil && kind.statementCount == 1 }
+    package var onlyChangesDatabase: Bool { classification.database != nil && classification.statementCount == 1 }
 
     /// Whether the statement reads only the previous statement's warnings or errors.
     package var readsOnlyWarnings: Bool {
-        kind.statementCount == 1 && ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))
+        classification.statementCount == 1 && ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))
     }
 
     /// Whether the statement reads only the previous statement's row, warning or error count, and no table.
-    package var readsOnlyCount: Bool {
+    package var readsOnlyDiagnosticCount: Bool {
         guard sql.count < 40 else { return false }
         let tokens = String(decoding: sql, as: UTF8.self).uppercased().split { $0.isWhitespace || $0 == ";" }
         return tokens.count == 2 && tokens[0] == "SELECT" && ["ROW_COUNT()", "FOUND_ROWS()", "@@WARNING_COUNT", "@@ERROR_COUNT"].contains(tokens[1])
@@ -46,7 +46,7 @@ package struct GateVerdict {
     /// Whether a master would accept the text that this slave refuses.
     package var isAllowedOnMaster = false
     /// The result under the lexical mode that the session has on the master. Nil unless that mode differs from the local one.
-    package var otherReading: Result<Statement, ReplyError>?
+    package var resultInMasterMode: Result<Statement, ReplyError>?
 
     package init(_ statement: Statement?, refusal: ReplyError? = nil) { (self.statement, self.refusal) = (statement, refusal) }
 }

@@ -22,18 +22,18 @@ struct StatementRouter {
         case refused(ReplyError)
     }
 
-    private let local: PinReasons
+    private let localPins: PinReasons
     private let hasWrittenLocally, isForwarded, lastRanOnMaster: Bool
-    private let isPinnedToMaster, hasWrittenOnMaster, canRecordSetting: Bool
+    private let isPinnedToMaster, mayHaveLastValuesOnMaster, canRecordSetting: Bool
     private let consistency: ReadConsistency
     private let context: SessionContext
 
     init(session: borrowing SessionState, consistency: ReadConsistency, context: SessionContext) {
-        (local, hasWrittenLocally) = (session.local.pins, session.local.hasWritten)
+        (localPins, hasWrittenLocally) = (session.local.pins, session.local.hasWritten)
         (isForwarded, lastRanOnMaster) = (session.isForwarded, session.lastRanOnMaster)
-        isPinnedToMaster = session.master.session.isPinned
-        hasWrittenOnMaster = session.master.session.hasLastValues
-        canRecordSetting = session.master.session.canRecordSetting
+        isPinnedToMaster = session.forwarding.session.isPinnedToMaster
+        mayHaveLastValuesOnMaster = session.forwarding.session.mayHaveLastValues
+        canRecordSetting = session.forwarding.session.canRecordSetting
         (self.consistency, self.context) = (consistency, context)
     }
 
@@ -45,34 +45,34 @@ struct StatementRouter {
     }
 
     private func routeOnMaster(_ statement: Statement) -> Route {
-        let kind = statement.kind
+        let kind = statement.classification
         if isPinnedToMaster { return .lostWithFormerMaster }
-        if context.node.holdsWrites, !local.contains(.transaction), kind.writesOrControlsTransaction { return .afterSwitchover }
+        if context.node.delaysNewWrites, !localPins.contains(.transaction), kind.writesOrControlsTransaction { return .afterSwitchover }
         if let error = context.node.writeRefusal {
-            let commits = kind.transaction?.commits == true || kind.facts.contains(.implicitlyCommits)
+            let commits = kind.transactionVerb?.commits == true || kind.sessionFacts.contains(.implicitlyCommits)
             if kind.isWrite || commits && hasWrittenLocally { return .refused(error) }
         }
         if statement.form.isText, kind.statementCount == 1, let wait = GTIDWait(statement.sql) { return .afterPosition(wait) }
-        return consistency == .linearizable && (kind.mayShowData || local.contains(.handlers)) ? .consistentRead : .local
+        return consistency == .linearizable && (kind.mayReturnData || localPins.contains(.openHandlers)) ? .consistentRead : .local
     }
 
     private func routeOnSlave(_ statement: Statement) -> Route {
-        let kind = statement.kind
-        if local.contains(.transaction) {
+        let kind = statement.classification
+        if localPins.contains(.transaction) {
             // Only a READ ONLY transaction runs on a slave, and MariaDB itself refuses a write in it.
             if kind.assignsUserVariable { return .refused(.userVariableInReadOnlyTransaction) }
-            if kind.facts.contains(.setsSessionVariable) { return setting }
-            return kind.transaction == nil ? .consistentRead : .local
+            if kind.sessionFacts.contains(.setsSessionVariable) { return routeForSetStatement }
+            return kind.transactionVerb == nil ? .consistentRead : .local
         }
-        let readsDiagnostics = kind.facts.contains(.readsDiagnostics)
+        let readsDiagnostics = kind.sessionFacts.contains(.readsDiagnostics)
         if isPinnedToMaster || readsDiagnostics && lastRanOnMaster { return .master }
         if readsDiagnostics, kind.assignsUserVariable, !kind.isWrite { return .refused(.diagnosticsOnSlave) }
         // Only the last transaction verb of a multi-statement request is known, and an earlier one may begin a write transaction.
         if kind.statementCount > 1, kind.writesOrControlsTransaction { return .master }
-        if let verb = kind.transaction { return routeOnSlave(verb, statement) }
-        let readsLastValue = context.connection.findsLastInsertedRow || !kind.facts.isDisjoint(with: .readsLastValues)
-        if readsLastValue && hasWrittenOnMaster || kind.isWrite || !kind.facts.isDisjoint(with: .needsMaster) { return .master }
-        return kind.facts.contains(.setsSessionVariable) ? setting : .consistentRead
+        if let verb = kind.transactionVerb { return routeOnSlave(verb, statement) }
+        let readsLastValue = context.connection.isSQLAutoIsNullOn || !kind.sessionFacts.isDisjoint(with: .readsLastValues)
+        if readsLastValue && mayHaveLastValuesOnMaster || kind.isWrite || !kind.sessionFacts.isDisjoint(with: .needsMaster) { return .master }
+        return kind.sessionFacts.contains(.setsSessionVariable) ? routeForSetStatement : .consistentRead
     }
 
     private func routeOnSlave(_ verb: TransactionVerb, _ statement: Statement) -> Route {
@@ -80,22 +80,22 @@ struct StatementRouter {
         case .begin(readOnly: true): .consistentRead
         case .begin(readOnly: false), .xa, .setAutocommit(false), .commit(chain: true), .rollback(chain: true): .master
         case .setAutocommit(true) where !context.node.defaultAutocommit && statement.mentionsDefault: .master
-        case .setAutocommit(true): statement.setsOnlyAutocommit ? .local : setting
+        case .setAutocommit(true): statement.setsOnlyAutocommit ? .local : routeForSetStatement
         // No transaction is open, so the local database gives the same reply as the master would.
         case .commit(chain: false), .rollback(chain: false), .savepoint, .rollbackToSavepoint, .releaseSavepoint: .local
-        case .setCharacteristics: setting
+        case .setCharacteristics: routeForSetStatement
         }
     }
 
-    private var setting: Route { canRecordSetting ? .localAndReplayedOnMaster : .refused(.tooManySettings) }
+    private var routeForSetStatement: Route { canRecordSetting ? .localAndReplayedOnMaster : .refused(.tooManySettings) }
 }
 
 extension SessionFacts {
     /// Statements with these facts run on the master, because they create or use state that a later write may need. User variables are set
     /// only there, because an expression such as UUID() would give each node a different value.
     fileprivate static let needsMaster: SessionFacts = [
-        .setsUserVariable, .assignsUserVariable, .temporaryTable, .prepares, .executesPrepared, .deallocates, .locksTables, .unlocksTables,
+        .setsUserVariable, .assignsUserVariable, .temporaryTable, .preparesStatement, .executesPrepared, .deallocatesStatement, .locksTables, .unlocksTables,
         .advisoryLock, .opensHandler, .callsRoutine,
     ]
-    fileprivate static let readsLastValues: SessionFacts = [.readsLastInsertID, .readsLastValue, .readsLastGTID]
+    fileprivate static let readsLastValues: SessionFacts = [.readsLastInsertID, .readsLastSequenceValue, .readsLastGTID]
 }

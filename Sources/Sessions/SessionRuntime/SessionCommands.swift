@@ -16,15 +16,15 @@ struct SessionCommands {
     private static let waitMsMax: UInt64 = 86_400_000
 
     let scope: SessionScope
-    let statements: StatementDriver
+    let statementDriver: StatementDriver
     let session: ClientSession
 
     private var environment: SessionEnvironment { scope.environment }
     private var identity: ClientIdentity { scope.identity }
 
     func perform(_ command: Command) {
-        guard identity.isAllowed || command.isAllowedBeforeLogin else { return session.answer(.authRequired) }
-        if command.needsData, let refusal = environment.node.dataRefusal { return session.answer(refusal) }
+        guard identity.maySendRequests || command.isAllowedBeforeLogin else { return session.answer(.authRequired) }
+        if command.needsDataNode, let refusal = environment.node.dataRefusal { return session.answer(refusal) }
         switch command {
         case .admin(let command): environment.admin.perform(command, for: identity, done: answer)
         case .forwarded, .link, .peer, .format: session.client?.perform(command)
@@ -32,27 +32,27 @@ struct SessionCommands {
         case .role:
             let node = environment.node
             session.answer(.role(node.reportedRole.rawValue, node: node.id, epoch: node.epoch, master: node.masterAddress))
-        case .help: answer(.success(.table(AdminTable(["command", "what"], CommandHelp.all.map { [$0.usage, $0.what] }))))
+        case .help: answer(.success(.table(AdminTable(["command", "what"], CommandHelp.all.map { [$0.usage, $0.summary] }))))
         case .quit:
             session.answer(.bye)
             session.client?.closeWhenSent()
         case .auth(let user, let password): logIn(user, password)
-        case .whoami: describeClient()
+        case .whoami: answerWhoami()
         case .wait(let position, let milliseconds): wait(for: position, Int(min(milliseconds ?? Self.waitMsDefault, Self.waitMsMax)))
-        case .kill(let number, let isQuery): SessionKiller(scope: scope).kill(session: number, isQuery: isQuery, done: statements.killEnded)
+        case .kill(let number, let isQuery): SessionKiller(scope: scope).kill(session: number, isQuery: isQuery, done: statementDriver.replyToKill)
         case .outcome(let id): findOutcome(of: id)
         case .id(let id):
-            scope.state.ids.next = id
+            scope.state.transactionIDs.nextID = id
             session.answer([.text("id", id.description)])
         case .consistency(let level):
-            scope.machine.reads.consistency = level
+            scope.machine.readPolicy.consistency = level
             session.answer([.text("consistency", level.rawValue)])
         case .maxStaleness(let milliseconds):
-            scope.machine.reads.maxStalenessMs = milliseconds.map { Int(clamping: $0) }
+            scope.machine.readPolicy.maxStalenessMs = milliseconds.map { Int(clamping: $0) }
             session.answer([.text("max_staleness_ms", milliseconds.map { "\($0)" } ?? "off")])
         case .reset:
-            statements.reset(keepsLogin: true)
-            scope.machine.reads = ReadPolicy()
+            statementDriver.reset(keepsLogin: true)
+            scope.machine.readPolicy = ReadPolicy()
             session.answer([])
         }
     }
@@ -62,7 +62,7 @@ struct SessionCommands {
         case .failure(let error): session.answer(error)
         case .success(.fields(let fields)): session.answer(fields)
         case .success(.table(let table)):
-            scope.replies.table(table.columns, table.rows, position: table.position)
+            scope.replies.writeTable(table.columns, table.rows, position: table.position)
             session.requestAnswered()
         }
     }
@@ -71,14 +71,14 @@ struct SessionCommands {
         guard environment.settings.authentication == .accounts else {
             return session.answer(ReplyError(.auth, "this node asks for no user and password (authentication is \"none\")"))
         }
-        guard !identity.isOverdue else { return session.disconnect(with: .loginTimedOut) }
+        guard !identity.isLoginOverdue else { return session.disconnect(with: .loginTimedOut) }
         session.logOut()
         identity.logIn(user: user, password: password) { session.answer($0, or: [.text("user", String(decoding: user, as: UTF8.self))]) }
     }
 
-    private func describeClient() {
+    private func answerWhoami() {
         let method =
-            switch identity.method {
+            switch identity.authMethod {
             case .account: identity.account == nil ? "nothing" : "password"
             case .dataDirectory: "folder"
             case .clusterSecret: "secret"
@@ -87,22 +87,22 @@ struct SessionCommands {
         Privilege.operateCluster.check(identity) { refusal in
             session.answer([
                 .text("user", identity.account?.user ?? "-"), .text("from", identity.remoteAddress ?? "local"), .text("by", method),
-                .text("tls", identity.agreement?.version ?? "off"), .text("operator", refusal == nil ? "yes" : "no"),
+                .text("tls", identity.negotiatedTLS?.version ?? "off"), .text("operator", refusal == nil ? "yes" : "no"),
             ])
         }
     }
 
     private func wait(for position: Position, _ milliseconds: Int) {
-        statements.wait(for: position, milliseconds: milliseconds) { isReached in
+        statementDriver.wait(for: position, milliseconds: milliseconds) { isReached in
             guard isReached else {
-                let message = "this node has applied \(environment.applied.value), not yet \(position), after \(milliseconds) ms; see .status"
+                let message = "this node has applied \(environment.appliedPosition.value), not yet \(position), after \(milliseconds) ms; see .status"
                 return session.answer(ReplyError(.waitTimeout, message))
             }
-            environment.ask {
+            environment.callDelegate {
                 $1($0.wasRolledBack(position))
             } done: { wasRolledBack in
                 let message = "there is another transaction in the place of \(position): that one was rolled back when the master changed"
-                session.answer(wasRolledBack ? ReplyError(.waitTimeout, message) : nil, or: [.text("gtid", environment.applied.value.description)])
+                session.answer(wasRolledBack ? ReplyError(.waitTimeout, message) : nil, or: [.text("gtid", environment.appliedPosition.value.description)])
             }
         }
     }
@@ -111,15 +111,15 @@ struct SessionCommands {
         let lookup = OutcomeLookup(environment)
         guard environment.role == .slave else {
             return lookup.findOnMaster(id) { result in
-                do throws(ReplyError) { session.answer(try result.get().fields) } catch { session.answer(error) }
+                do throws(ReplyError) { session.answer(try result.get().replyFields) } catch { session.answer(error) }
             }
         }
         lookup.findLocally(id) { result in
             guard identity.isConnected else { return }
             // A transaction that is applied here is committed. Only the master knows about any other.
-            if case .success(let outcome?) = result { return session.answer(outcome.fields) }
+            if case .success(let outcome?) = result { return session.answer(outcome.replyFields) }
             // Two nodes that each take the other for the master would ask each other forever.
-            guard scope.state.isForwarded else { return statements.askMasterForOutcome(of: id) }
+            guard scope.state.isForwarded else { return statementDriver.askMasterForOutcome(of: id) }
             session.answer(ReplyError(.notMaster, "only the master knows; it is at \(environment.node.masterDescription)"))
         }
     }
@@ -134,7 +134,7 @@ extension Command {
     }
 
     /// Whether a witness or a removed node refuses the command. `AdminGateway` checks the admin commands.
-    fileprivate var needsData: Bool {
+    fileprivate var needsDataNode: Bool {
         switch self {
         case .wait, .id, .outcome, .kill: true
         case .admin, .ping, .role, .format, .reset, .auth, .consistency, .maxStaleness, .whoami, .help, .quit, .link, .peer, .forwarded: false

@@ -8,7 +8,7 @@ import StatementGate
 
 /// Classifies and checks a session's SQL with the statement gate, under the session's lexical mode and the node's role and settings.
 struct SessionGate {
-    private typealias Reading = Result<Classification, ClassificationError>
+    private typealias ClassificationResult = Result<Classification, ClassificationError>
 
     let scope: SessionScope
     let connection: SessionConnection
@@ -17,37 +17,37 @@ struct SessionGate {
 
     /// Returns the verdict, and the lexical mode in which the SQL was parsed.
     func verdict(on text: [UInt8], _ form: StatementForm) -> (GateVerdict, LexicalMode) {
-        let (mode, otherMode) = scope.state.modes(local: connection.mode)
-        var (sql, reading) = (text, read(text, form, mode))
+        let (mode, otherMode) = scope.state.lexicalModes(local: connection.lexicalMode)
+        var (sql, reading) = (text, classifyText(text, form, mode))
         while case .success(let kind) = reading,
-            let rewritten = kind.withExplicitSessionScope(sql) ?? environment.node.endpoints.substituted(in: sql, kind)
+            let rewritten = kind.withExplicitSessionScope(sql) ?? environment.node.endpoints.substitutingReferences(in: sql, kind)
         {
-            (sql, reading) = (rewritten, read(rewritten, form, mode))
+            (sql, reading) = (rewritten, classifyText(rewritten, form, mode))
         }
         var verdict = GateVerdict((try? reading.get()).map { Statement(sql, $0, form: form) }, refusal: refusal(of: reading))
         if verdict.refusal != nil {
             verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master) == nil
         } else if let otherMode {
-            let other = read(sql, form, otherMode)
-            verdict.otherReading = refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
+            let other = classifyText(sql, form, otherMode)
+            verdict.resultInMasterMode = refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
         }
         return (verdict, mode)
     }
 
     /// Classifies and checks a statement whose dynamic SQL was replaced by a literal on the master. Returns nil if it has no classification.
-    func classifyResolved(_ sql: [UInt8]) throws(ReplyError) -> Classification? {
-        let reading = sql.withUnsafeBytes { classify($0, mode: connection.mode, prepared: scope.local.prepared) }
-        if let error = refusal(of: reading, as: .master, options) { throw error }
+    func classifyResolvedDynamicSQL(_ sql: [UInt8]) throws(ReplyError) -> Classification? {
+        let reading = sql.withUnsafeBytes { classify($0, mode: connection.lexicalMode, prepared: scope.localState.preparedStatements) }
+        if let error = refusal(of: reading, as: .master, gateOptions) { throw error }
         return try? reading.get()
     }
 
-    private func read(_ sql: [UInt8], _ form: StatementForm, _ mode: LexicalMode) -> Reading {
+    private func classifyText(_ sql: [UInt8], _ form: StatementForm, _ mode: LexicalMode) -> ClassificationResult {
         let prepared = scope.state.preparedStatements(role: environment.role)
-        guard form.isText else { return environment.texts.read(sql, mode: mode, prepared: prepared) }
+        guard form.isText else { return environment.classificationCache.classification(sql, mode: mode, prepared: prepared) }
         return sql.withUnsafeBytes { classify($0, mode: mode, prepared: prepared) }
     }
 
-    private func refusal(of reading: Reading) -> ReplyError? {
+    private func refusal(of reading: ClassificationResult) -> ReplyError? {
         // MariaDB gives this error for a text of only comments or semicolons.
         if case .failure(let error) = reading, error.reason == .empty {
             return ReplyError(number: 1065, state: "42000", message: Array("Query was empty".utf8))
@@ -56,26 +56,26 @@ struct SessionGate {
         return (scope.state.isForwarded ? refusal(of: reading, as: .slave) : nil) ?? refusal(of: reading, as: environment.role)
     }
 
-    private func refusal(of reading: Reading, as role: Role) -> ReplyError? {
-        var options = options
-        if scope.state.isDriver {
-            options.multiStatements = environment.settings.mysql.multiStatements && scope.state.allowsMultipleStatements
-            options.clientFiles = scope.state.options.sendsFiles
+    private func refusal(of reading: ClassificationResult, as role: Role) -> ReplyError? {
+        var options = gateOptions
+        if scope.state.isDriverClient {
+            options.allowsMultipleStatements = environment.settings.mysql.allowsMultiStatements && scope.state.allowsMultipleStatements
+            options.clientSendsFiles = scope.state.loginOptions.allowsLocalInfile
         }
         return refusal(of: reading, as: role, options)
     }
 
-    private func refusal(of reading: Reading, as role: Role, _ options: GateOptions) -> ReplyError? {
-        let decision = decide(reading, role: role, options: options, session: connection.shape, master: environment.node.masterDescription)
+    private func refusal(of reading: ClassificationResult, as role: Role, _ options: GateOptions) -> ReplyError? {
+        let decision = decide(reading, role: role, options: options, session: connection.sessionOverrides, master: environment.node.masterDescription)
         guard case .refuse(let refusal) = decision else { return nil }
         return ReplyError(ProtocolErrorCode(rawValue: refusal.code.rawValue) ?? .unknownStatement, refusal.message)
     }
 
-    private var options: GateOptions {
+    private var gateOptions: GateOptions {
         var options = GateOptions(
-            multiStatements: environment.settings.session.multiStatements, files: environment.settings.session.files && environment.role == .master,
-            sharesAccount: scope.identity.account == nil, values: environment.defaults.values)
-        options.isInSystemDatabase = scope.local.database == SystemTables.database
+            multiStatements: environment.settings.session.allowsMultiStatements, files: environment.settings.session.allowsFileAccess && environment.role == .master,
+            sharesAccount: scope.identity.account == nil, values: environment.defaults.variableDefaults)
+        options.isInSystemDatabase = scope.localState.database == SystemTables.databaseName
         return options
     }
 }

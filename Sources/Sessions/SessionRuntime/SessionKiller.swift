@@ -7,7 +7,7 @@ import SessionMachine
 
 /// Carries out KILL and `.kill`. It uses no connection of the client pool, because all of those may be busy when a kill is needed.
 struct SessionKiller {
-    typealias Done = (ReplyError?) -> Void
+    typealias Completion = (ReplyError?) -> Void
 
     let scope: SessionScope
 
@@ -17,17 +17,17 @@ struct SessionKiller {
     /// - Parameters:
     ///   - target: the text after KILL.
     ///   - own: the ID of the database connection that the session used last.
-    func kill(_ target: [UInt8], own: UInt?, done: @escaping Done) {
+    func kill(_ target: [UInt8], own: UInt?, done: @escaping Completion) {
         let text = String(decoding: target, as: UTF8.self)
         let tokens = text.lowercased().split { $0.isWhitespace }
         // KILL QUERY ID names a statement instead of a connection.
         if let number = tokens.last.flatMap({ UInt($0) }), !tokens.contains("id") {
             let isQuery = tokens.contains("query")
-            if scope.state.isDriver, !isQuery, number == own || number == UInt(environment.connectionID(session: identity.number)) {
+            if scope.state.isDriverClient, !isQuery, number == own || number == UInt(environment.connectionID(session: identity.clientNumber)) {
                 // ER_CONNECTION_KILLED, after which the front end closes.
                 return done(ReplyError(number: 1927, state: "70100", message: Array("Connection was killed".utf8)))
             }
-            if let id = UInt32(exactly: number), id >= SessionKill.firstID { return perform(order(id, isQuery), isAudited: false, done) }
+            if let id = UInt32(exactly: number), id >= SessionKill.firstSessionID { return perform(makeKillRequest(id, isQuery), isAudited: false, done) }
         }
         // The kill is always SOFT, because a hard kill would make a waiting commit complete without its quorum.
         let sql = "KILL SOFT \(text)"
@@ -36,31 +36,31 @@ struct SessionKiller {
                 do throws(PoolError) { done(try result.get()?.reply) } catch { done(error.reply) }
             }
         }
-        environment.lookups.query(sql) { if case .failure(let error) = $0 { done(error.reply) } else { done(nil) } }
+        environment.administratorConnection.query(sql) { if case .failure(let error) = $0 { done(error.reply) } else { done(nil) } }
     }
 
-    func kill(session id: UInt32, isQuery: Bool, done: @escaping Done) { perform(order(id, isQuery), isAudited: true, done) }
+    func kill(session id: UInt32, isQuery: Bool, done: @escaping Completion) { perform(makeKillRequest(id, isQuery), isAudited: true, done) }
 
-    private func order(_ id: UInt32, _ isQuery: Bool) -> SessionKill {
+    private func makeKillRequest(_ id: UInt32, _ isQuery: Bool) -> SessionKill {
         SessionKill(id, isQuery: isQuery, by: identity.isOperator ? nil : identity.account?.user)
     }
 
-    private func perform(_ kill: SessionKill, isAudited: Bool, _ done: @escaping Done) {
-        environment.ask {
+    private func perform(_ kill: SessionKill, isAudited: Bool, _ done: @escaping Completion) {
+        environment.callDelegate {
             $0.perform(kill, done: $1)
         } done: { (outcome: SessionKill.Outcome) in
             guard identity.isConnected else { return }
             switch outcome {
             case .done:
-                let command = "kill \(kill.number)\(kill.isQuery ? " query" : "")"
-                if isAudited { environment.admin.audit(command, by: identity, error: nil, isUnprivileged: kill.user != nil) }
+                let command = "kill \(kill.targetConnectionID)\(kill.killsQueryOnly ? " query" : "")"
+                if isAudited { environment.admin.audit(command, by: identity, error: nil, isUnprivileged: kill.restrictedToUser != nil) }
                 done(nil)
-            case .unknown: done(ReplyError(number: 1094, state: "HY000", message: Array("Unknown thread id: \(kill.number)".utf8)))
+            case .unknown: done(ReplyError(number: 1094, state: "HY000", message: Array("Unknown thread id: \(kill.targetConnectionID)".utf8)))
             case .unanswered:
-                done(ReplyError(.notReady, "node \(kill.node), which has session \(kill.number), does not answer: the session may go on"))
+                done(ReplyError(.notReady, "node \(kill.targetNodeID), which has session \(kill.targetConnectionID), does not answer: the session may go on"))
             case .foreign:
-                Privilege.killOthers.check(identity) { refusal in
-                    if let refusal { done(refusal) } else { perform(SessionKill(kill.number, isQuery: kill.isQuery, by: nil), isAudited: true, done) }
+                Privilege.killOtherSessions.check(identity) { refusal in
+                    if let refusal { done(refusal) } else { perform(SessionKill(kill.targetConnectionID, isQuery: kill.killsQueryOnly, by: nil), isAudited: true, done) }
                 }
             }
         }

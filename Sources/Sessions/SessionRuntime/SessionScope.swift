@@ -12,7 +12,7 @@ final class SessionScope {
 
     init(_ environment: SessionEnvironment, _ identity: ClientIdentity, _ replies: MeasuredReplies) {
         (self.environment, self.identity, self.replies) = (environment, identity, replies)
-        machine = SessionMachine(roleChanges: environment.node.roleChanges)
+        machine = SessionMachine(roleChanges: environment.node.roleChangeCount)
     }
 
     // These accessors yield the state in place. A getter would copy it on every statement.
@@ -22,7 +22,7 @@ final class SessionScope {
         _modify { yield &machine.state }
     }
 
-    var local: LocalState {
+    var localState: LocalState {
         _read { yield machine.state.local }
         _modify { yield &machine.state.local }
     }
@@ -35,7 +35,7 @@ protocol StatementExecutor: AnyObject {
     /// Kills the current statement. Returns false if this executor has none.
     func interrupt() -> Bool
     /// Continues a paused reply, because the client has read part of it.
-    func resume()
+    func resumeReply()
     /// The destination of the file that the current LOAD DATA LOCAL reads.
     var fileReceiver: (any FileReceiver)? { get }
     /// Releases all connections, because the client has disconnected.
@@ -46,7 +46,7 @@ protocol StatementExecutor: AnyObject {
 protocol FileReceiver: AnyObject {
     /// Sends the next part of the file. An empty part ends the file.
     func send(file bytes: [UInt8])
-    var isFull: Bool { get }
+    var isSendBufferFull: Bool { get }
     /// Called once, when the receiver can take more or has closed.
     var onSendBufferDrained: (() -> Void)? { get set }
 }

@@ -9,7 +9,7 @@ import StatementGate
 
 /// The queue of requests that a session's statements come from.
 protocol StatementPipeline: AnyObject {
-    var lastRequest: UInt64 { get }
+    var lastRequestNumber: UInt64 { get }
     /// The next request, if it is a text statement.
     var nextStatement: (sql: [UInt8], number: UInt64)? { get }
     /// Begins `nextStatement` while the current statement is still running.
@@ -19,48 +19,48 @@ protocol StatementPipeline: AnyObject {
 
 /// Performs the actions of a session's `SessionMachine`, and feeds their results back to it. It makes no decisions itself.
 final class StatementDriver {
-    let local: LocalExecutor
+    let localExecutor: LocalExecutor
     /// Created when the session first forwards a request.
-    private(set) var forwarder: ForwardingExecutor?
+    private(set) var forwardingExecutor: ForwardingExecutor?
     /// Nil once the session is closed, which also breaks the reference cycle.
     var pipeline: (any StatementPipeline)?
     private let scope: SessionScope
-    private var positionWait: AppliedPosition.Wait?
+    private var positionWait: AppliedPosition.WaitHandle?
 
     init(_ scope: SessionScope) {
         self.scope = scope
-        local = LocalExecutor(scope)
-        local.sharedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
+        localExecutor = LocalExecutor(scope)
+        localExecutor.sharedReads.takeNextRead = { [unowned self] in takeNextRead(if: $0) }
     }
 
     private var environment: SessionEnvironment { scope.environment }
-    private var gate: SessionGate { SessionGate(scope: scope, connection: local.connection) }
+    private var gate: SessionGate { SessionGate(scope: scope, connection: localExecutor.connection) }
 
     private var context: SessionContext {
         SessionContext(
-            node: environment.conditions, connection: local.facts, applied: environment.applied.value, lastRequest: pipeline?.lastRequest ?? 0,
+            node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value, lastRequest: pipeline?.lastRequestNumber ?? 0,
             nowMs: EventLoop.nowMs())
     }
 
     private func executor(at location: Execution.Location) -> any StatementExecutor {
         switch location {
-        case .local: local
-        case .master: openForwarder()
+        case .local: localExecutor
+        case .master: ensureForwardingExecutor()
         }
     }
 
-    private func openForwarder() -> ForwardingExecutor {
-        if let forwarder { return forwarder }
+    private func ensureForwardingExecutor() -> ForwardingExecutor {
+        if let forwardingExecutor { return forwardingExecutor }
         let new = ForwardingExecutor(scope)
-        forwarder = new
+        forwardingExecutor = new
         return new
     }
 
     // MARK: Statements
 
     func run(_ sql: [UInt8], _ form: StatementForm, number: UInt64) {
-        if form.runsText { scope.replies.statement = MeasuredStatement(sql) }
-        let hasCursor = if case .fetch(let cursor) = form { local.connection.pinned?.hasCursor(cursor.statement) == true } else { false }
+        if form.executesStatement { scope.replies.currentStatement = MeasuredStatement(sql) }
+        let hasCursor = if case .fetch(let cursor) = form { localExecutor.connection.pinnedConnection?.hasCursor(cursor.statementID) == true } else { false }
         perform(scope.machine.statementReceived(sql, form, number: number, hasLocalCursor: hasCursor, context))
     }
 
@@ -70,29 +70,29 @@ final class StatementDriver {
         switch action {
         case .classify(let sql, let form):
             let (verdict, mode) = gate.verdict(on: sql, form)
-            if scope.machine.isFirstAttempt, scope.replies.statement?.shape == 0, let statement = verdict.statement {
-                scope.replies.statement?.setClassification(as: statement.kind, in: mode)
+            if scope.machine.isFirstAttempt, scope.replies.currentStatement?.shapeHash == 0, let statement = verdict.statement {
+                scope.replies.currentStatement?.setClassification(as: statement.classification, in: mode)
             }
             perform(scope.machine.classified(verdict, context))
         case .backOff(let milliseconds):
             environment.loop.after(milliseconds: milliseconds) { [self] in perform(scope.machine.backoffEnded(context)) }
         case .confirmPosition:
-            environment.ask({ $0.confirmedPosition($1) }, done: { [self] in perform(scope.machine.positionConfirmed($0, context)) })
+            environment.callDelegate({ $0.confirmedPosition($1) }, done: { [self] in perform(scope.machine.positionConfirmed($0, context)) })
         case .awaitPosition(let position, let timeoutMs):
-            wait(for: position, milliseconds: timeoutMs) { [self] in perform(scope.machine.waitEnded(isReached: $0, context)) }
-        case .measureStaleness: environment.ask({ $1($0.stalenessMs) }, done: { [self] in perform(scope.machine.stalenessMeasured($0, context)) })
-        case .explainUnavailability: environment.ask({ $1($0.notReady) }, done: { [self] in perform(scope.machine.unavailabilityExplained($0)) })
-        case .checkSyntax(let sql): local.checkSyntax(sql) { [self] in perform(scope.machine.syntaxChecked(serverError: $0, $1, context)) }
+            wait(for: position, milliseconds: timeoutMs) { [self] in perform(scope.machine.positionWaitEnded(isReached: $0, context)) }
+        case .measureStaleness: environment.callDelegate({ $1($0.stalenessMs) }, done: { [self] in perform(scope.machine.stalenessMeasured($0, context)) })
+        case .explainUnavailability: environment.callDelegate({ $1($0.notReady) }, done: { [self] in perform(scope.machine.unavailabilityExplained($0)) })
+        case .checkSyntax(let sql): localExecutor.checkSyntax(sql) { [self] in perform(scope.machine.syntaxChecked(serverError: $0, $1, context)) }
         case .execute(let execution):
             scope.replies.willExecute(execution, environment)
-            executor(at: execution.location).execute(execution) { [self] in perform(scope.machine.executed($0, context)) }
+            executor(at: execution.location).execute(execution) { [self] in perform(scope.machine.executionEnded($0, context)) }
         case .lookUpCommit(let id, let delayMs):
             let lookUp = { [self] in lookUpCommit(id) { [self] in perform(scope.machine.commitLookedUp($0, context)) } }
             if delayMs == 0 { lookUp() } else { environment.loop.after(milliseconds: delayMs, lookUp) }
-        case .adjust(.closeMasterConnection): forwarder?.close()
-        case .adjust(.suspendLocalConnection): local.connection.suspend()
-        case .adjust(.closeLocalConnections): local.closeConnections()
-        case .adjust(.switchAutocommitOff): local.connection.switchAutocommitOff()
+        case .adjust(.closeMasterConnection): forwardingExecutor?.close()
+        case .adjust(.suspendLocalConnection): localExecutor.connection.suspendPinnedConnection()
+        case .adjust(.closeLocalConnections): localExecutor.closeConnections()
+        case .adjust(.switchAutocommitOff): localExecutor.connection.switchAutocommitOff()
         case .reply(let reply): send(reply)
         }
     }
@@ -100,31 +100,31 @@ final class StatementDriver {
     private func send(_ reply: SessionMachine.Reply) {
         let (replies, tls) = (scope.replies, scope.identity)
         switch reply {
-        case .written: break
+        case .alreadyWritten: break
         case .error(let error): replies.failed(error)
         case .ok(let end): replies.ended(end)
-        case .answer(.lastGTID(let column, let gtid)): replies.table([column], [[gtid?.description ?? ""]])
-        case .answer(.tlsCipher): replies.table(["Variable_name", "Value"], [["Ssl_cipher", tls.agreement?.cipher]])
-        case .answer(.tlsVersion): replies.table(["Variable_name", "Value"], [["Ssl_version", tls.agreement?.version]])
-        case .answer(.kill(let target)): return SessionKiller(scope: scope).kill(target, own: local.connection.lastID, done: killEnded)
+        case .answerFromNode(.lastGTID(let column, let gtid)): replies.writeTable([column], [[gtid?.description ?? ""]])
+        case .answerFromNode(.tlsCipher): replies.writeTable(["Variable_name", "Value"], [["Ssl_cipher", tls.negotiatedTLS?.cipher]])
+        case .answerFromNode(.tlsVersion): replies.writeTable(["Variable_name", "Value"], [["Ssl_version", tls.negotiatedTLS?.version]])
+        case .answerFromNode(.kill(let target)): return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.lastConnectionID, done: replyToKill)
         }
         pipeline?.requestAnswered()
     }
 
-    func killEnded(_ error: ReplyError?) { send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.applied.value))) }
+    func replyToKill(_ error: ReplyError?) { send(error.map { .error($0) } ?? .ok(ResultEnd(position: environment.appliedPosition.value))) }
 
     /// Takes the next request off the queue if it is a read that may share a lane with the current one.
     private func takeNextRead(if isSuitable: (Classification) -> Bool) -> LocalStatement? {
         guard let (sql, number) = pipeline?.nextStatement, !environment.conditions.isStopping,
             // The leadership confirmation of the current read must cover the next read too.
-            scope.machine.reads.position(forRequest: number, lastWrite: .start, roleChanges: environment.conditions.roleChanges) != nil
+            scope.machine.readPolicy.requiredPosition(forRequest: number, lastWrite: .start, roleChanges: environment.conditions.roleChangeCount) != nil
         else { return nil }
         let (verdict, mode) = gate.verdict(on: sql, .text)
-        guard verdict.refusal == nil, verdict.otherReading == nil, let statement = verdict.statement, isSuitable(statement.kind) else { return nil }
+        guard verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement, isSuitable(statement.classification) else { return nil }
         pipeline?.beginNextStatement()
         var measured = MeasuredStatement(sql)
-        measured.setClassification(as: statement.kind, in: mode)
-        scope.replies.following.append(measured)
+        measured.setClassification(as: statement.classification, in: mode)
+        scope.replies.batchedReads.append(measured)
         return LocalStatement(statement, replies: scope.replies) { [self] _ in pipeline?.requestAnswered() }
     }
 
@@ -139,8 +139,8 @@ final class StatementDriver {
         lookup.findLocally(id) { [self] result in
             guard pipeline != nil else { return }
             if case .success(.committed(let gtid)?) = result { return done(.committed(gtid)) }
-            openForwarder().request(.outcome(id, isForClient: false)) {
-                done($0 == .succeeded(fields: TransactionOutcome.notCommitted.fields) ? .notCommitted : nil)
+            ensureForwardingExecutor().sendStatelessRequest(.outcome(id, isForClient: false)) {
+                done($0 == .succeeded(fields: TransactionOutcome.notCommitted.replyFields) ? .notCommitted : nil)
             }
         }
     }
@@ -151,9 +151,9 @@ final class StatementDriver {
             let message = "the transaction is not applied here, and the master can't be asked (\(reason)): its outcome is not known now"
             return .error(ReplyError(.masterUnreachable, message))
         }
-        openForwarder().request(.outcome(id, isForClient: true)) { [self] outcome in
+        ensureForwardingExecutor().sendStatelessRequest(.outcome(id, isForClient: true)) { [self] outcome in
             switch outcome {
-            case .succeeded, .failed: send(.written)
+            case .succeeded, .failed: send(.alreadyWritten)
             case .rejected(let error): send(.error(error))
             case .masterUnreachable(let reason): send(unknown(reason))
             case .connectionLost, .commitInDoubt, .stateLost: send(unknown("the connection to it broke"))
@@ -164,33 +164,33 @@ final class StatementDriver {
     /// Gives the open transaction of a forwarded session an ID, by which its slave can resolve a lost COMMIT.
     func storeCommitID(_ id: TransactionID) {
         guard scope.state.isForwarded, environment.role == .master else { return send(.error(ReplyError(.notMaster, "this node is not the master"))) }
-        local.storeCommitID(id) { [self] in if let error = $0 { send(.error(error)) } else { acknowledge() } }
+        localExecutor.storeCommitID(id) { [self] in if let error = $0 { send(.error(error)) } else { replyWithEmptySuccess() } }
     }
 
     // MARK: Other requests
 
     func closeCursor(_ statement: UInt32) {
-        if let pinned = local.connection.pinned, pinned.hasCursor(statement) {
+        if let pinned = localExecutor.connection.pinnedConnection, pinned.hasCursor(statement) {
             pinned.closeCursor(statement)
-            return acknowledge()
+            return replyWithEmptySuccess()
         }
-        guard environment.role == .slave, scope.state.master.session.pins.contains(.cursors) else { return acknowledge() }
-        openForwarder().request(.closeCursor(statement)) { [self] outcome in
+        guard environment.role == .slave, scope.state.forwarding.session.pins.contains(.cursors) else { return replyWithEmptySuccess() }
+        ensureForwardingExecutor().sendStatelessRequest(.closeCursor(statement)) { [self] outcome in
             switch outcome {
-            case .succeeded, .failed: send(.written)
-            case .rejected, .masterUnreachable, .connectionLost, .commitInDoubt, .stateLost: acknowledge()
+            case .succeeded, .failed: send(.alreadyWritten)
+            case .rejected, .masterUnreachable, .connectionLost, .commitInDoubt, .stateLost: replyWithEmptySuccess()
             }
         }
     }
 
-    private func acknowledge() {
-        scope.replies.done([])
+    private func replyWithEmptySuccess() {
+        scope.replies.commandSucceeded([])
         pipeline?.requestAnswered()
     }
 
     /// Waits until the local database has applied the position. A kill or the session's end cancels the wait, without a call of `done`.
     func wait(for position: Position, milliseconds: Int, done: @escaping (_ isReached: Bool) -> Void) {
-        let wait = environment.applied.wait(for: position, milliseconds: milliseconds, on: environment.loop) { [self] isReached in
+        let wait = environment.appliedPosition.wait(for: position, milliseconds: milliseconds, on: environment.loop) { [self] isReached in
             positionWait = nil
             done(isReached)
         }
@@ -198,44 +198,44 @@ final class StatementDriver {
     }
 
     func interrupt() {
-        if local.interrupt() { return }
-        guard let wait = positionWait.take() else { return _ = forwarder?.interrupt() }
-        environment.applied.cancel(wait)
-        let actions = scope.machine.waitInterrupted()
+        if localExecutor.interrupt() { return }
+        guard let wait = positionWait.take() else { return _ = forwardingExecutor?.interrupt() }
+        environment.appliedPosition.cancel(wait)
+        let actions = scope.machine.positionWaitInterrupted()
         // No actions means that the wait belonged to a `.wait` command, which the machine does not track.
         if actions.isEmpty { send(.error(.interrupted)) } else { perform(actions) }
     }
 
-    func resume() {
-        local.resume()
-        forwarder?.resume()
+    func resumeReply() {
+        localExecutor.resumeReply()
+        forwardingExecutor?.resumeReply()
     }
 
-    var fileReceiver: (any FileReceiver)? { local.fileReceiver ?? forwarder?.fileReceiver }
+    var fileReceiver: (any FileReceiver)? { localExecutor.fileReceiver ?? forwardingExecutor?.fileReceiver }
 
     /// Rolls back and drops all session state.
     func reset(keepsLogin: Bool) {
-        local.reset(keepsLogin: keepsLogin)
-        forwarder?.close()
+        localExecutor.reset(keepsLogin: keepsLogin)
+        forwardingExecutor?.close()
         scope.state.reset(keepsLogin: keepsLogin, environment.conditions)
     }
 
     func close() {
         pipeline = nil
-        scope.machine.clientLeft()
-        local.close()
-        forwarder?.close()
-        environment.applied.cancel(positionWait.take())
+        scope.machine.clientDisconnected()
+        localExecutor.close()
+        forwardingExecutor?.close()
+        environment.appliedPosition.cancel(positionWait.take())
     }
 
     /// The `waiting_for` column of `.sessions`. Nil if the session is idle or the database knows the answer.
     var waitDescription: String? {
         if positionWait != nil { return "this node, to catch up" }
-        guard scope.replies.statement != nil else { return nil }
-        if local.connection.isWaitingForPool { return "a connection of the pool" }
-        if let lease = local.connection.lease { return lease.quorumWait == nil ? nil : "other nodes, to hold its commit" }
-        if local.sharedReads.isRunning { return nil }
-        if !environment.conditions.knowsMaster || environment.conditions.holdsWrites { return "a new master" }
+        guard scope.replies.currentStatement != nil else { return nil }
+        if localExecutor.connection.isWaitingForPool { return "a connection of the pool" }
+        if let lease = localExecutor.connection.lease { return lease.quorumWait == nil ? nil : "other nodes, to hold its commit" }
+        if localExecutor.sharedReads.isRunning { return nil }
+        if !environment.conditions.knowsMaster || environment.conditions.delaysNewWrites { return "a new master" }
         return scope.replies.isForwarded ? "the master" : nil
     }
 }

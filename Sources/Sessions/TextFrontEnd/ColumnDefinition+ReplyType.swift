@@ -32,12 +32,12 @@ extension ColumnDefinition {
         case 248: .set
         case 255: .geometry
         case 249, 250, 251, 252: charset == Self.binaryCharset ? .blob : .text
-        case 254: fixedString
+        case 254: fixedStringType
         default: charset == Self.binaryCharset ? .varbinary : .varchar
         }
     }
 
-    private var fixedString: ColumnType {
+    private var fixedStringType: ColumnType {
         if flags & Self.enumFlag != 0 { return .enum }
         if flags & Self.setFlag != 0 { return .set }
         return charset == Self.binaryCharset ? .binary : .char

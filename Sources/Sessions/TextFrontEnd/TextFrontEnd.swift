@@ -12,27 +12,27 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     private static let outputBytesMaxBeforeLogin = 8 << 10
 
     private let outputBytesMax: Int
-    private let door: TextAcceptor
+    private let acceptor: TextAcceptor
     private let channel: Channel
     private let replies: TextReplies
     private var reader = RequestReader(lineBytesMax: 0)
     /// Whether the peer is a slave that forwards its client's requests.
     private var isForwarded = false
-    private var hasBegun = false
-    private(set) lazy var session = door.service.newSession(self, replies)
+    private var hasReceivedRequest = false
+    private(set) lazy var session = acceptor.service.newSession(self, replies)
 
     init(_ door: TextAcceptor, _ channel: Channel) {
-        self.door = door
+        self.acceptor = door
         self.channel = channel
         replies = TextReplies(channel)
         outputBytesMax = door.service.environment.settings.limits.outputBufferBytes
-        channel.budget = door.service.environment.common.output
+        channel.outputBudget = door.service.environment.sharedState.outputBudget
     }
 
     // MARK: The channel
 
     func received(_ bytes: UnsafeRawBufferPointer) {
-        let isInStep = reader.isBetweenRequests && channel.outboundBytes == 0
+        let isInStep = reader.isBetweenRequests && channel.unsentBytes == 0
         reader.append(bytes)
         session.received(isInStep: isInStep)
     }
@@ -40,22 +40,22 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     func inputEnded() {
         session.inputEnded()
         // The client may have half-closed and still wait for its replies. If it has disconnected, its running statement is ended.
-        if channel.isOpen { channel.watchPeer() }
+        if channel.isOpen { channel.closeWhenPeerIsGone() }
     }
 
-    func drained() { session.drained() }
-    func ended(_ end: ChannelEnd) { session.ended() }
+    func outputDrained() { session.sendBufferDrained() }
+    func channelClosed(_ end: ChannelCloseReason) { session.connectionEnded() }
 
     // MARK: Requests
 
     func nextRequest(bytesMax: Int) -> ClientRequest? {
         reader.lineBytesMax = bytesMax
         let request = reader.next()
-        if let request, let refusal = refusal(of: request) { return refusal }
-        channel.highWater = session.identity.isAllowed ? outputBytesMax : Self.outputBytesMaxBeforeLogin
+        if let request, let refusal = enforceTLSPolicy(of: request) { return refusal }
+        channel.highWaterBytes = session.identity.maySendRequests ? outputBytesMax : Self.outputBytesMaxBeforeLogin
         switch request {
-        case .command(.link(let version)): isNode { $0.linkArrived($1, version: version, rest: $2) }
-        case .command(.peer(let version)): isNode { $0.peerArrived($1, version: version, rest: $2) }
+        case .command(.link(let version)): handOverNodeConnection { $0.acceptReplicationLink($1, version: version, rest: $2) }
+        case .command(.peer(let version)): handOverNodeConnection { $0.acceptPeerConnection($1, version: version, rest: $2) }
         case .sql(let bytes)? where isForwarded:
             switch ClientRequest(packed: bytes) {
             case .filePart(let part)?: session.received(file: part)
@@ -70,34 +70,34 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     }
 
     /// Returns a fatal error if the connection violates the TLS policy. On a client's first request, it also calls `authorizeByTransport`.
-    private func refusal(of request: Request) -> ClientRequest? {
-        if case .command(.forwarded) = request, !door.service.environment.common.encryption.admits(channel) { return .fatal(.plain) }
-        guard !hasBegun else { return nil }
-        hasBegun = true
-        guard request.isClients else { return nil }
+    private func enforceTLSPolicy(of request: Request) -> ClientRequest? {
+        if case .command(.forwarded) = request, !acceptor.service.environment.sharedState.encryption.allowsNodeConnection(channel) { return .fatal(.tlsRequiredForNodes) }
+        guard !hasReceivedRequest else { return nil }
+        hasReceivedRequest = true
+        guard request.isFromClient else { return nil }
         authorizeByTransport()
-        return door.service.environment.common.encryption.lets(channel) ? nil : .fatal(.plainClient)
+        return acceptor.service.environment.sharedState.encryption.meetsTLSRequirement(channel) ? nil : .fatal(.tlsRequiredForClients)
     }
 
     /// Grants full access for an operator's certificate or the cluster's secret. A client with the secret could copy all data as a node does anyway.
     private func authorizeByTransport() {
         guard let transport = channel.transport else { return }
-        if transport.isNode { return session.identity.method = .clusterSecret }
-        guard let name = transport.commonName, door.service.environment.settings.tls.isOperator(name) else { return }
-        session.identity.method = .certificate(name)
+        if transport.isPeerClusterNode { return session.identity.authMethod = .clusterSecret }
+        guard let name = transport.peerCommonName, acceptor.service.environment.settings.tls.isOperator(name) else { return }
+        session.identity.authMethod = .certificate(name)
     }
 
     /// Moves a connection from another node off this client loop and onto the node's main event loop.
-    private func isNode(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
-        let (nodes, rest) = (door.nodes, reader.drainRemainingBytes())
-        session.ended()
+    private func handOverNodeConnection(_ take: @escaping @LoopActor @Sendable (any PeerConnectionHandler, Connection, [UInt8]) -> Void) {
+        let (nodes, rest) = (acceptor.peerHandler, reader.drainRemainingBytes())
+        session.connectionEnded()
         guard let connection = channel.detachConnection() else { return }
         LoopActor.post { take(nodes, connection, rest) }
     }
 
-    func lastRequest() -> ClientRequest? { reader.ended().map { refusal(of: $0) ?? ClientRequest($0) } }
+    func requestAtEndOfInput() -> ClientRequest? { reader.finishInput().map { enforceTLSPolicy(of: $0) ?? ClientRequest($0) } }
     var unreadBytes: Int { reader.unreadBytes }
-    func dropUnfinished() -> Bool { reader.dropUnfinished() }
+    func dropIncompleteRequest() -> Bool { reader.discardPartialRequest() }
 
     func perform(_ command: Command) {
         switch command {
@@ -117,14 +117,14 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
     var host: PeerHost { PeerHost(of: channel.descriptor) }
     var remoteAddress: String? { PeerHost.remoteAddress(of: channel.descriptor) }
     var transport: (any Transport)? { channel.transport }
-    var stuckSinceMs: Int? { channel.stuckSinceMs }
+    var repliesUnreadSinceMs: Int? { channel.outputStalledSinceMs }
     func closeWhenSent() { channel.closeWhenSent() }
     func close() { channel.close() }
 }
 
 extension Request {
     /// False for the requests of other nodes, which have their own admission rules.
-    fileprivate var isClients: Bool {
+    fileprivate var isFromClient: Bool {
         switch self {
         case .command(.link), .command(.peer), .command(.forwarded): false
         case .command, .sql, .malformed, .fatal: true

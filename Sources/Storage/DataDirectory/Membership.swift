@@ -23,7 +23,7 @@ package struct Membership: Sendable {
     private let path: String
     package private(set) var list = MemberList.unknown
     /// The last rejected list from another node. It arrives repeatedly but is reported only once.
-    private var refused: String?
+    private var lastRejectedText: String?
 
     /// Reads the file. Without a file no node is known, unless `isExpected` says that one must exist.
     package init(path: String, own: NodeIdentity, isExpected: Bool = false) throws(MembershipFileError) {
@@ -37,34 +37,34 @@ package struct Membership: Sendable {
 
     private mutating func read(_ own: NodeIdentity, _ isExpected: Bool) throws(Problem) {
         let content: TextFile.Content?
-        do throws(TextFile.Problem) { content = try TextFile.readChecked(path) } catch {
+        do throws(TextFile.Problem) { content = try TextFile.readChecksummed(path) } catch {
             if case .system(let failure) = error { throw .system(failure) }
             throw .damaged("\(error)")
         }
         switch content {
-        case nil: if isExpected, access(wrongPath, F_OK) != 0 { throw .damaged("it is gone") }
+        case nil: if isExpected, access(setAsideListPath, F_OK) != 0 { throw .damaged("it is gone") }
         case .checked(let text)?: list = try Self.read(text, own)
         case .unchecked(let text)?:
             // Earlier versions wrote no checksum, so truncation shows only as an incomplete last line.
             guard text.last == "\n" else { throw .damaged("its last line is incomplete") }
             guard Self.parse(text) != nil else { throw .damaged("it is not a list of members") }
             list = try Self.read(text, own)
-            do throws(SystemError) { try TextFile.replaceChecked(path, with: text) } catch { throw .system(error) }
+            do throws(SystemError) { try TextFile.replaceChecksummed(path, with: text) } catch { throw .system(error) }
         }
     }
 
     /// An operator renames the file to this path to have the list bootstrapped again.
-    private var wrongPath: String { path + ".wrong" }
+    private var setAsideListPath: String { path + ".wrong" }
 
     package var configuration: Configuration { list.configuration }
-    package var removed: [MemberList.Removed] { list.removed }
+    package var removedMembers: [MemberList.RemovedMember] { list.removedMembers }
 
     /// The UUIDs of the members' data directories.
-    package var uuids: [NodeID: String] { Dictionary(configuration.members.map { ($0.id, $0.uuid) }) { first, _ in first } }
+    package var memberUUIDs: [NodeID: String] { Dictionary(configuration.members.map { ($0.id, $0.uuid) }) { first, _ in first } }
 
     private static func read(_ text: String, _ own: NodeIdentity) throws(Problem) -> MemberList {
         guard let list = parse(text) else { throw .unreadable }
-        if let fault = list.fault(for: own) { throw .fault(fault) }
+        if let fault = list.validationError(for: own) { throw .fault(fault) }
         return list
     }
 
@@ -74,21 +74,21 @@ package struct Membership: Sendable {
     package static func parse(_ text: String) -> MemberList? {
         var stamp = ConfigurationStamp(epoch: .first, version: 0)
         var members: [Member] = []
-        var removed: [MemberList.Removed] = []
+        var removed: [MemberList.RemovedMember] = []
         var isForced = false
         for line in text.split(separator: "\n") {
 
             let words = line.split(separator: " ").map(String.init)
             if words.count == 2, words[0] == "stamp" {
-                isForced = words[1].hasSuffix(forced)
-                guard let found = ConfigurationStamp(text: isForced ? words[1].dropLast(forced.count) : words[1][...]) else { return nil }
+                isForced = words[1].hasSuffix(forcedSuffix)
+                guard let found = ConfigurationStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...]) else { return nil }
                 stamp = found
                 continue
             }
             guard words.count == 3 || words.count == 4, let id = NodeID(words[1]) else { return nil }
             let kind = words.count == 4 ? words[3] : "voter"
             if kind == "removed" {
-                removed.append(MemberList.Removed(uuid: words[0], id: id, address: words[2]))
+                removed.append(MemberList.RemovedMember(uuid: words[0], id: id, address: words[2]))
             } else {
                 guard let kind = Member.Kind(word: kind), let address = NodeAddress(words[2]) else { return nil }
                 members.append(Member(id: id, uuid: words[0], address: address, kind: kind))
@@ -98,52 +98,52 @@ package struct Membership: Sendable {
     }
 
     package static func text(_ list: MemberList) -> String {
-        let members = list.configuration.members.map { "\($0.uuid) \($0.id) \($0.address) \($0.kind.word)\n" }
-        let gone = list.removed.map { "\($0.uuid) \($0.id) \($0.address) removed\n" }
-        return "stamp \(list.configuration.stamp)\(list.isForced ? forced : "")\n" + (members + gone).joined()
+        let members = list.configuration.members.map { "\($0.uuid) \($0.id) \($0.address) \($0.kind.nameInFile)\n" }
+        let gone = list.removedMembers.map { "\($0.uuid) \($0.id) \($0.address) removed\n" }
+        return "stamp \(list.configuration.stamp)\(list.isFromForcedPromotion ? forcedSuffix : "")\n" + (members + gone).joined()
     }
 
     /// Earlier versions ignore this suffix when they parse the stamp.
-    private static let forced = ".forced"
+    private static let forcedSuffix = ".forced"
 
     package var text: String { Self.text(list) }
 
     /// Stores the list durably. If storing fails, the in-memory list is unchanged.
     package mutating func install(_ new: MemberList) throws(SystemError) {
         guard new != list else { return }
-        try TextFile.replaceChecked(path, with: Self.text(new))
+        try TextFile.replaceChecksummed(path, with: Self.text(new))
         list = new
         // Rename a list that the operator set aside, so that a missing list file is an error again.
-        if rename(wrongPath, path + ".before") != 0, errno != ENOENT { throw SystemError("rename \(wrongPath)") }
+        if rename(setAsideListPath, path + ".before") != 0, errno != ENOENT { throw SystemError("rename \(setAsideListPath)") }
     }
 
     /// The decision about a list received from another node.
-    package enum ServerCapabilities: Equatable {
+    package enum OfferDecision: Equatable {
         /// The list is newer and consistent.
         case newer(MemberList)
         /// This node's list is at least as new, or the same list was rejected before.
-        case known
+        case ignored
         case refused(Problem)
     }
 
     /// - Parameter isFromMaster: Whether the list comes from the master that this node follows. If so, an ordinary list replaces one from a
     ///   forced promotion, even if its stamp is older.
-    package mutating func offered(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false) -> ServerCapabilities {
+    package mutating func evaluateOffer(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false) -> OfferDecision {
         do throws(Problem) {
             guard let list = Self.parse(text) else { throw .unreadable }
-            let replacesForced = isFromMaster && self.list.isForced && !list.isForced
-            guard replacesForced || list.configuration.stamp > configuration.stamp else { return .known }
-            if let fault = list.fault(for: own) { throw .fault(fault) }
+            let replacesForced = isFromMaster && self.list.isFromForcedPromotion && !list.isFromForcedPromotion
+            guard replacesForced || list.configuration.stamp > configuration.stamp else { return .ignored }
+            if let fault = list.validationError(for: own) { throw .fault(fault) }
             return .newer(list)
         } catch {
-            defer { refused = text }
-            return refused == text ? .known : .refused(error)
+            defer { lastRejectedText = text }
+            return lastRejectedText == text ? .ignored : .refused(error)
         }
     }
 }
 
 extension Member.Kind {
-    package var word: String {
+    package var nameInFile: String {
         switch self {
         case .voter: "voter"
         case .learner: "learner"

@@ -8,7 +8,7 @@ package struct MembershipFileError: Error, CustomStringConvertible {
     package let problem: Membership.Problem
 
     /// Whether the cause is a system error rather than the file's content.
-    package var isSystem: Bool { if case .system = problem { true } else { false } }
+    package var isSystemError: Bool { if case .system = problem { true } else { false } }
 
     package var description: String {
         let remedy = "stop all nodes of this cluster and see \"The list of members is wrong\" in Docs/Troubleshooting.md"
@@ -77,17 +77,17 @@ extension MembershipRefusal {
         case .removed(let id): "node \(id) was removed from this cluster; to join again it needs an empty data directory"
         case .tooMany: "this cluster has as many nodes as it can"
         case .unwritable: "the node's uuid or address contains spaces or control characters, is empty or is too long; fix its configuration"
-        case .notYet, .witnessNeedsEven: "the list of members can't be changed yet: \(why)"
+        case .notYet, .witnessNeedsEven: "the list of members can't be changed yet: \(shortReason)"
         case .unknownNode(let id): "there is no node \(id)"
-        case .tooFewLeft: why
+        case .tooFewLeft: shortReason
         }
     }
 
     /// The reason a change has to wait. For other refusals, the name of the case.
-    package var why: String {
+    package var shortReason: String {
         switch self {
         case .notYet(let refusal): refusal.explanation
-        case .witnessNeedsEven(let holders): Reconfiguration.Refusal.witnessNeedsEven.explanation + ", of which there are \(holders)"
+        case .witnessNeedsEven(let holders): Reconfiguration.Refusal.witnessNeedsEvenVoters.explanation + ", of which there are \(holders)"
         case .idTaken, .hasOtherID, .noSuchID, .isMaster, .otherKind, .secondWitness, .removed, .tooMany, .unwritable, .unknownNode: "\(self)"
         case .tooFewLeft(let away):
             "too few of the remaining nodes are reachable: node \(away.map { "\($0)" }.joined(separator: ", node ")) is away; "
@@ -115,8 +115,8 @@ extension Reconfiguration.Refusal {
         case .moreThanOneVoter: "one voter at a time"
         case .noVoterLeft: "a cluster needs a node with data"
         case .learnerBehind(let id): "node \(id) does not hold all committed transactions yet"
-        case .witnessCounts: "the voting data nodes can't change while there is a witness: first .remove the witness"
-        case .witnessNeedsEven: "a witness joins an even number of data nodes that vote"
+        case .blockedByWitness: "the voting data nodes can't change while there is a witness: first .remove the witness"
+        case .witnessNeedsEvenVoters: "a witness joins an even number of data nodes that vote"
         }
     }
 }

@@ -10,32 +10,32 @@ extension NodeDirectory {
         package var id: NodeID?
         /// The initially configured role. The cluster determines the current role.
         package var role: NodeKind
-        package var cluster: String
+        package var clusterName: String
         /// The persistent election state: the epoch and the vote.
         package var hardState = HardState.initial
         /// Whether the node is master or last ran as one, so that its database may hold transactions that no other node has.
-        package var wrote = false
+        package var wasMaster = false
         /// Whether other nodes may have received this database's writes before they were durable here.
-        package var readAhead = false
+        package var sentUnsyncedWrites = false
         /// Whether this node's member list disabled elections while other nodes may still elect under the previous list.
         package var othersMayElect = false
         /// The end of this node's writes as master. The database may not start until it is known whether the cluster's log contains them.
-        package var unsettled: Position?
+        package var inDoubtWritesEnd: Position?
         /// The kernel's boot ID when the database last ran.
-        var boot: String?
+        var bootID: String?
         /// A crash may have left the DDL statement after this position applied but unrecorded.
-        package var doubtAfter: Position?
+        package var inDoubtDDLAfter: Position?
         /// Whether the journal has a `JournalMark` file with its acknowledged position.
-        package var marksJournal = false
-        package var isListed = false
+        package var hasJournalMark = false
+        package var hasMemberList = false
         /// Whether the node was removed from its cluster.
         package var isRemoved = false
         /// Whether the node yielded to a rival master. It neither votes nor campaigns until its log is a prefix of another master's.
-        package var gaveWay = false
+        package var yieldedToRival = false
         /// The master for which an operator has paused failover. No other node campaigns unless it is asked to.
-        package var pausedFor: NodeID?
+        package var failoverPausedFor: NodeID?
         /// On a witness, the nodes that it may vote for.
-        package var inSync: InSyncRecord?
+        package var inSyncRecord: InSyncRecord?
     }
 }
 
@@ -50,13 +50,13 @@ package struct NodeStateFault: Error, CustomStringConvertible {
 extension NodeDirectory.State {
     package var text: String {
         let known = [
-            id.map { "id=\($0)" }, boot.map { "boot=\($0)" }, doubtAfter.map { "doubt=\($0)" }, "epoch=\(hardState.epoch)",
-            hardState.votedFor.map { "vote=\($0)" }, wrote ? "wrote=yes" : nil, readAhead ? "ahead=yes" : nil,
+            id.map { "id=\($0)" }, bootID.map { "boot=\($0)" }, inDoubtDDLAfter.map { "doubt=\($0)" }, "epoch=\(hardState.epoch)",
+            hardState.votedFor.map { "vote=\($0)" }, wasMaster ? "wrote=yes" : nil, sentUnsyncedWrites ? "ahead=yes" : nil,
             othersMayElect ? "elects=yes" : nil,
-            unsettled.map { "unsettled=\($0)" }, marksJournal ? "mark=yes" : nil, isListed ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil,
-            gaveWay ? "gaveway=yes" : nil, inSync.map { "insync=\($0.text)" }, pausedFor.map { "paused=\($0)" },
+            inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil, hasMemberList ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil,
+            yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" }, failoverPausedFor.map { "paused=\($0)" },
         ]
-        return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(cluster)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
+        return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
     }
 
     /// An unparsable value is an error and is never treated as absent.
@@ -81,22 +81,22 @@ extension NodeDirectory.State {
         guard let uuid = lines["uuid"], !uuid.isEmpty, let role, let cluster = lines["cluster"] else { throw NodeStateFault(line: "") }
         self.init(
             uuid: String(uuid), id: try value("id") { NodeID($0) }, role: role, cluster: String(cluster), boot: lines["boot"].map { String($0) })
-        doubtAfter = try position("doubt")
+        inDoubtDDLAfter = try position("doubt")
         let voted = try value("vote") { NodeID($0) }
         if let epoch = try value("epoch", { UInt64($0) }) {
             hardState = HardState(epoch: Epoch(rawValue: epoch), votedFor: voted)
         } else if voted != nil {
             throw NodeStateFault(line: "")
         }
-        wrote = try flag("wrote")
-        readAhead = try flag("ahead")
+        wasMaster = try flag("wrote")
+        sentUnsyncedWrites = try flag("ahead")
         othersMayElect = try flag("elects")
-        unsettled = try position("unsettled")
-        marksJournal = try flag("mark")
-        isListed = try flag("listed")
+        inDoubtWritesEnd = try position("unsettled")
+        hasJournalMark = try flag("mark")
+        hasMemberList = try flag("listed")
         isRemoved = try flag("removed")
-        gaveWay = try flag("gaveway")
-        pausedFor = try value("paused") { NodeID($0) }
-        inSync = try value("insync") { InSyncRecord(text: String($0)) }
+        yieldedToRival = try flag("gaveway")
+        failoverPausedFor = try value("paused") { NodeID($0) }
+        inSyncRecord = try value("insync") { InSyncRecord(text: String($0)) }
     }
 }

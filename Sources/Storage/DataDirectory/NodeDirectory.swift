@@ -11,14 +11,14 @@ package import SystemIO
     /// The reason the data directory cannot be used.
     package enum Problem: Error, CustomStringConvertible {
         case inUse(String)
-        case contradicts(path: String, what: String, is: String, wanted: String)
+        case settingMismatch(path: String, what: String, is: String, wanted: String)
         case unreadable(String, String)
         case system(SystemError)
 
         package var description: String {
             switch self {
             case .inUse(let path): "the data directory \(path) is used by another running ddbnode; stop it, or choose another with --data"
-            case .contradicts(let path, let what, let found, let wanted):
+            case .settingMismatch(let path, let what, let found, let wanted):
                 "the data directory \(path) belongs to a node whose \(what) is \(found), not \(wanted); start it with that value, "
                     + "or choose another with --data"
             case .unreadable(let path, let why):
@@ -35,9 +35,9 @@ package import SystemIO
         }
 
         /// Whether the cause is the command line or the configuration rather than the machine.
-        package var isUsage: Bool {
+        package var isUsageError: Bool {
             switch self {
-            case .contradicts, .inUse: true
+            case .settingMismatch, .inUse: true
             case .unreadable, .system: false
             }
         }
@@ -46,48 +46,48 @@ package import SystemIO
     /// The absolute path.
     package let path: String
     package private(set) var state: State
-    private let lock: Int32
+    private let lockDescriptor: Int32
 
     private init(path: String, state: State, lock: Int32) {
         self.path = path
         self.state = state
-        self.lock = lock
+        self.lockDescriptor = lock
     }
 
     /// The first master's ID defaults to 1.
-    private static func first(_ role: NodeKind) -> NodeID? { role == .master ? NodeID(rawValue: 1) : nil }
+    private static func defaultID(_ role: NodeKind) -> NodeID? { role == .master ? NodeID(rawValue: 1) : nil }
 
     private static func statePath(_ path: String) -> String { path + "/node.state" }
 
     /// Opens or creates the directory, and locks it until the process exits.
     package static func open(_ path: String, role: NodeKind, id: NodeID?, cluster: String) throws(Problem) -> NodeDirectory {
-        let path = try absolute(path)
-        let lock = try hold(path)
-        guard let (state, isChecked) = try stored(in: path) else {
+        let path = try createAndResolve(path)
+        let lock = try acquireLock(path)
+        guard let (state, isChecked) = try readStoredState(in: path) else {
             let uuid: String
             do { uuid = try Digests.randomHex(16) } catch { throw .system(SystemError("getrandom", EIO)) }
-            let directory = NodeDirectory(path: path, state: State(uuid: uuid, id: id ?? first(role), role: role, cluster: cluster), lock: lock)
+            let directory = NodeDirectory(path: path, state: State(uuid: uuid, id: id ?? defaultID(role), role: role, clusterName: cluster), lock: lock)
             do throws(SystemError) { try directory.save() } catch { throw .system(error) }
             return directory
         }
         guard (state.role == .witness) == (role == .witness) else {
-            throw .contradicts(path: path, what: "role", is: state.role.rawValue, wanted: role.rawValue)
+            throw .settingMismatch(path: path, what: "role", is: state.role.rawValue, wanted: role.rawValue)
         }
-        guard state.cluster == cluster else { throw .contradicts(path: path, what: "cluster", is: state.cluster, wanted: cluster) }
-        if let id, let kept = state.id, id != kept { throw .contradicts(path: path, what: "id", is: "\(kept)", wanted: "\(id)") }
+        guard state.clusterName == cluster else { throw .settingMismatch(path: path, what: "cluster", is: state.clusterName, wanted: cluster) }
+        if let id, let kept = state.id, id != kept { throw .settingMismatch(path: path, what: "id", is: "\(kept)", wanted: "\(id)") }
         // The node may have no ID yet, for example if it first ran as a slave that found no master and is now the first master.
         var named = state
-        if role == .master { named.id = state.id ?? id ?? first(role) }
+        if role == .master { named.id = state.id ?? id ?? defaultID(role) }
         let directory = NodeDirectory(path: path, state: named, lock: lock)
         if !isChecked || named.id != state.id { do throws(SystemError) { try directory.save() } catch { throw .system(error) } }
         return directory
     }
 
     /// Returns the stored state and whether it has a checksum, or nil if the directory is new.
-    package static func stored(in path: String) throws(Problem) -> (State, isChecked: Bool)? {
+    package static func readStoredState(in path: String) throws(Problem) -> (State, isChecked: Bool)? {
         let file = statePath(path)
         let content: TextFile.Content?
-        do throws(TextFile.Problem) { content = try TextFile.readChecked(file) } catch {
+        do throws(TextFile.Problem) { content = try TextFile.readChecksummed(file) } catch {
             if case .system(let failure) = error { throw .system(failure) }
             throw .unreadable(file, "\(error)")
         }
@@ -110,7 +110,7 @@ package import SystemIO
         do throws(NodeStateFault) { return try State(text) } catch { throw .unreadable(file, "\(error)") }
     }
 
-    private static func absolute(_ path: String) throws(Problem) -> String {
+    private static func createAndResolve(_ path: String) throws(Problem) -> String {
         var made = ""
         for part in path.split(separator: "/", omittingEmptySubsequences: false) {
             made += made.isEmpty && part.isEmpty ? "/" : (made.isEmpty || made == "/" ? "" : "/") + part
@@ -122,7 +122,7 @@ package import SystemIO
         return String(cString: resolved)
     }
 
-    private static func hold(_ path: String) throws(Problem) -> Int32 {
+    private static func acquireLock(_ path: String) throws(Problem) -> Int32 {
         let file = path + "/node.lock"
         let descriptor = Glibc.open(file, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(SystemError("open \(file)")) }
@@ -144,69 +144,69 @@ package import SystemIO
     }
 
     /// Stores the ID that the master assigned.
-    package func keep(id: NodeID) throws(SystemError) {
+    package func store(id: NodeID) throws(SystemError) {
         state.id = id
         try save()
     }
 
     /// The election state must be durable before a vote is granted.
-    package func keep(_ hardState: HardState) throws(SystemError) { try keep { $0.hardState = hardState } }
+    package func store(_ hardState: HardState) throws(SystemError) { try store { $0.hardState = hardState } }
 
     /// The in-sync record must be durable before the witness responds to its leader.
-    package func keep(_ record: InSyncRecord) throws(SystemError) { try keep { $0.inSync = record } }
+    package func store(_ record: InSyncRecord) throws(SystemError) { try store { $0.inSyncRecord = record } }
 
     /// The flag must be durable before the node steps down for a rival master.
-    package func keep(gaveWay: Bool) throws(SystemError) { if state.gaveWay != gaveWay { try keep { $0.gaveWay = gaveWay } } }
+    package func store(gaveWay: Bool) throws(SystemError) { if state.yieldedToRival != gaveWay { try store { $0.yieldedToRival = gaveWay } } }
 
     /// Must be called before the database accepts its first write.
-    package func storeWrote() throws(SystemError) {
-        guard !state.wrote else { return }
-        try keep { $0.wrote = true }
+    package func storeWasMaster() throws(SystemError) {
+        guard !state.wasMaster else { return }
+        try store { $0.wasMaster = true }
     }
 
     /// Call this only after the `JournalMark` file is durable.
-    package func storeMarksJournal() throws(SystemError) { if !state.marksJournal { try keep { $0.marksJournal = true } } }
+    package func storeHasJournalMark() throws(SystemError) { if !state.hasJournalMark { try store { $0.hasJournalMark = true } } }
 
-    package func keep(pausedFor master: NodeID?) throws(SystemError) { if state.pausedFor != master { try keep { $0.pausedFor = master } } }
+    package func store(pausedFor master: NodeID?) throws(SystemError) { if state.failoverPausedFor != master { try store { $0.failoverPausedFor = master } } }
 
-    package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try keep { $0.isRemoved = isRemoved } }
+    package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try store { $0.isRemoved = isRemoved } }
 
     /// Records that a member list exists, so that a missing file is an error from now on.
-    package func storeListed() throws(SystemError) { if !state.isListed { try keep { $0.isListed = true } } }
+    package func storeHasMemberList() throws(SystemError) { if !state.hasMemberList { try store { $0.hasMemberList = true } } }
 
     /// Store true before storing a member list that disables elections. Store false only after the list.
-    package func keep(othersMayElect: Bool) throws(SystemError) {
-        if state.othersMayElect != othersMayElect { try keep { $0.othersMayElect = othersMayElect } }
+    package func store(othersMayElect: Bool) throws(SystemError) {
+        if state.othersMayElect != othersMayElect { try store { $0.othersMayElect = othersMayElect } }
     }
 
     /// Must be called before another node receives a transaction that may not be durable here.
-    package func storeReadAhead() throws(SystemError) {
-        guard let boot = Self.currentBoot else { throw SystemError("read the machine's boot_id", ENOENT) }
-        guard !state.readAhead || state.boot != boot else { return }
-        try keep {
-            $0.readAhead = true
-            $0.boot = boot
+    package func storeSentUnsyncedWrites() throws(SystemError) {
+        guard let boot = Self.currentBootID else { throw SystemError("read the machine's boot_id", ENOENT) }
+        guard !state.sentUnsyncedWrites || state.bootID != boot else { return }
+        try store {
+            $0.sentUnsyncedWrites = true
+            $0.bootID = boot
         }
     }
 
     /// Records that everything another node may have received is durable here.
-    package func clearReadAhead() throws(SystemError) { if state.readAhead { try keep { $0.readAhead = false } } }
+    package func clearSentUnsyncedWrites() throws(SystemError) { if state.sentUnsyncedWrites { try store { $0.sentUnsyncedWrites = false } } }
 
     /// Whether a power failure may have lost transactions here that other nodes have. New writes would then reuse those GTIDs.
-    package var mayLackWhatItSent: Bool { state.readAhead && machineRestarted }
+    package var mayHaveLostSentWrites: Bool { state.sentUnsyncedWrites && machineRestarted }
 
     /// Records that the journal holds all of the former master's writes, up to `position`. Nil means that the database matches the cluster's log.
-    package func keep(unsettled position: Position?) throws(SystemError) {
-        guard state.wrote || state.unsettled != position else { return }
-        try keep {
-            $0.wrote = false
-            $0.readAhead = false
-            $0.unsettled = position
+    package func store(unsettled position: Position?) throws(SystemError) {
+        guard state.wasMaster || state.inDoubtWritesEnd != position else { return }
+        try store {
+            $0.wasMaster = false
+            $0.sentUnsyncedWrites = false
+            $0.inDoubtWritesEnd = position
         }
     }
 
     /// Applies and saves a change. If saving fails, the in-memory state is unchanged.
-    private func keep(_ change: (inout State) -> Void) throws(SystemError) {
+    private func store(_ change: (inout State) -> Void) throws(SystemError) {
         let before = state
         change(&state)
         do throws(SystemError) { try save() } catch {
@@ -216,23 +216,23 @@ package import SystemIO
     }
 
     /// Whether the machine has rebooted since the database last ran, so that unsynced data may be lost.
-    package var machineRestarted: Bool { state.boot != nil && state.boot != Self.currentBoot }
+    package var machineRestarted: Bool { state.bootID != nil && state.bootID != Self.currentBootID }
 
     /// Records that the database runs during the current boot.
     package func storeBootID() throws(SystemError) {
-        guard state.boot != Self.currentBoot else { return }
-        state.boot = Self.currentBoot
+        guard state.bootID != Self.currentBootID else { return }
+        state.bootID = Self.currentBootID
         try save()
     }
 
     /// Keeps the position stored until the in-doubt DDL statement after it is applied, because the database may crash again before that.
-    package func keep(doubtAfter position: Position?) throws(SystemError) {
-        guard state.doubtAfter != position else { return }
-        state.doubtAfter = position
+    package func store(doubtAfter position: Position?) throws(SystemError) {
+        guard state.inDoubtDDLAfter != position else { return }
+        state.inDoubtDDLAfter = position
         try save()
     }
 
-    private static var currentBoot: String? { MachineBoot.id }
+    private static var currentBootID: String? { MachineBoot.id }
 
-    private func save() throws(SystemError) { try TextFile.replaceChecked(Self.statePath(path), with: state.text) }
+    private func save() throws(SystemError) { try TextFile.replaceChecksummed(Self.statePath(path), with: state.text) }
 }

@@ -17,7 +17,7 @@ package enum TextFile {
     /// The reason a checksummed file cannot be used.
     package enum Problem: Error, CustomStringConvertible {
         case system(SystemError)
-        case damaged(ChecksummedText.Damage)
+        case damaged(ChecksummedText.VerificationError)
 
         package var description: String {
             switch self {
@@ -31,12 +31,12 @@ package enum TextFile {
     package static func read(_ path: String) throws(SystemError) -> String? { try readBytes(path).map { String(decoding: $0, as: UTF8.self) } }
 
     /// Reads a file written by `replaceChecksummed`, or by a release without checksums. Returns nil if the file does not exist.
-    package static func readChecked(_ path: String) throws(Problem) -> Content? {
+    package static func readChecksummed(_ path: String) throws(Problem) -> Content? {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try readBytes(path) } catch { throw .system(error) }
         guard let bytes else { return nil }
         do throws(ChecksummedText.Damage) {
-            if let text = try ChecksummedText.text(of: bytes) { return .checked(text) }
+            if let text = try ChecksummedText.verifiedText(of: bytes) { return .checked(text) }
         } catch {
             throw .damaged(error)
         }
@@ -46,8 +46,8 @@ package enum TextFile {
     private static func readBytes(_ path: String) throws(SystemError) -> [UInt8]? { try FileIO.readAll(path, bytesMax: bytesMax) }
 
     /// Like `replace`, but prepends a line with the length and checksum.
-    package static func replaceChecked(_ path: String, with text: String) throws(SystemError) {
-        try replace(path, with: ChecksummedText.checked(text))
+    package static func replaceChecksummed(_ path: String, with text: String) throws(SystemError) {
+        try replace(path, with: ChecksummedText.addingHeader(text))
     }
 
     /// Replaces the file atomically and durably. A crash leaves the old content or the new, never a mix.
@@ -60,13 +60,13 @@ package enum TextFile {
             try FileIO.write(Array(text.utf8), to: descriptor)
             guard fsync(descriptor) == 0 else { throw SystemError("fsync") }
         } catch {
-            throw SystemError("\(error.call) \(new)", error.code)
+            throw SystemError("\(error.systemCall) \(new)", error.code)
         }
         guard rename(new, path) == 0 else { throw SystemError("rename \(new)") }
-        do throws(SystemError) { try FileIO.syncDirectory(parent(of: path)) } catch { throw SystemError("fsync \(parent(of: path))", error.code) }
+        do throws(SystemError) { try FileIO.syncDirectory(parentDirectory(of: path)) } catch { throw SystemError("fsync \(parentDirectory(of: path))", error.code) }
     }
 
-    package static func parent(of path: String) -> String {
+    package static func parentDirectory(of path: String) -> String {
         path.lastIndex(of: "/").map { $0 == path.startIndex ? "/" : String(path[..<$0]) } ?? "."
     }
 }

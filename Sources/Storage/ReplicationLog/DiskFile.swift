@@ -17,6 +17,6 @@ package enum DiskFile {
 
     /// Returns the names in a directory, except those that begin with a dot.
     package static func names(in directory: String) throws(JournalProblem) -> [String] {
-        do throws(SystemError) { return try FileIO.names(in: directory).filter { !$0.hasPrefix(".") } } catch { throw .system(directory, error) }
+        do throws(SystemError) { return try FileIO.entryNames(in: directory).filter { !$0.hasPrefix(".") } } catch { throw .system(directory, error) }
     }
 }

@@ -13,13 +13,13 @@ package import NodeLogging
     package var settings: ReplicationSettings
     /// Nil unless the database is a replica of the journal, as on a slave and during a takeover.
     package private(set) var journal: Journal?
-    package private(set) lazy var purge = BinlogPurge(self)
+    package private(set) lazy var binlogPurge = BinlogPurge(self)
     let loop: EventLoop
     let log: NodeLog
     let directory: NodeDirectory
     let database: LocalDatabase
     fileprivate var pins: [RetentionPin] = []
-    private var peersPin: RetentionPin?
+    private var retentionForPeers: RetentionPin?
 
     package init(_ loop: EventLoop, _ directory: NodeDirectory, _ database: LocalDatabase, _ settings: ReplicationSettings, log: NodeLog) {
         (self.loop, self.directory, self.database, self.settings, self.log) = (loop, directory, database, settings, log)
@@ -42,7 +42,7 @@ package import NodeLogging
     // MARK: Retention
 
     /// Keeps the transactions after `position()` until the pin is released. Only `replication.binlogBytesMax` overrides a pin.
-    package func pin(_ position: @escaping @LoopActor () -> Position) -> RetentionPin {
+    package func retainLog(_ position: @escaping @LoopActor () -> Position) -> RetentionPin {
         let pin = RetentionPin(self, position)
         pins.append(pin)
         return pin
@@ -50,33 +50,33 @@ package import NodeLogging
 
     /// Restarts retention when the node changes role. `peers` returns the lowest position that another node may resume from.
     package func beginRetention(forPeers peers: @escaping @LoopActor () -> Position) {
-        peersPin?.release()
+        retentionForPeers?.release()
         // Start a new `BinlogPurge`, because a rollback may have replaced the files whose positions the old one cached.
-        (peersPin, purge) = (pin(peers), BinlogPurge(self))
+        (retentionForPeers, binlogPurge) = (retainLog(peers), BinlogPurge(self))
     }
 
     /// Nil if nothing is pinned.
-    package var pinned: Position? { pins.map { $0.position() }.min() }
+    package var lowestPinnedPosition: Position? { pins.map { $0.position() }.min() }
 
     // MARK: Changing stores
 
     package func openJournal(done: @escaping @LoopActor @Sendable (Result<Journal, JournalProblem>) -> Void) {
         let path = directory.path + "/journal"
-        Journal.open(loop, directory: path, segmentBytes: settings.journalSegmentBytes, isMarked: directory.state.marksJournal) { [self] result in
+        Journal.open(loop, directory: path, segmentBytes: settings.journalSegmentBytes, isMarked: directory.state.hasJournalMark) { [self] result in
             journal = try? result.get()
             done(result)
         }
     }
 
     /// Call this when the database has stopped replicating from the journal.
-    package func leaveJournal() { journal = nil }
+    package func detachJournal() { journal = nil }
 
     /// Syncs the end of a stopped database's binlog, if slaves may have received it before it was durable here.
     package func syncBinlog() {
-        guard directory.state.readAhead, !directory.mayLackWhatItSent else { return }
+        guard directory.state.sentUnsyncedWrites, !directory.mayHaveLostSentWrites else { return }
         do {
             try BinlogFiles(binlogDirectory).syncNewest()
-            try directory.clearReadAhead()
+            try directory.clearSentUnsyncedWrites()
         } catch {
             log.warning("the binlog's end could not be synced", ["error": "\(error)"])
         }

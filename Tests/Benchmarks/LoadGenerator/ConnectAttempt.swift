@@ -35,31 +35,31 @@ struct OpenSocket {
     }
 
     /// With the key exchange that OpenSSL prefers by itself, whatever this system does.
-    private static let clientTLS = Result { () throws(TransportError) in try TLSContext.toServer(groups: "X25519") }
+    private static let clientTLS = Result { () throws(TransportError) in try TLSContext.forOutgoingToServer(groups: "X25519") }
     /// Of a buffer that `receive` is given: the rest is for what comes out of it.
     private static let wirePart = 3
 
     static func clientHello() throws -> [UInt8] {
         var wire: [UInt8] = []
-        try clientTLS.get().transport().begin(into: &wire)
+        try clientTLS.get().makeTransport().beginHandshake(into: &wire)
         return wire
     }
 
     private static func shakeHands(_ descriptor: Int32) throws(Failure) -> any Transport {
         do {
-            let transport = try clientTLS.get().transport()
+            let transport = try clientTLS.get().makeTransport()
             let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: 64 << 10, alignment: 16)
             defer { buffer.deallocate() }
             var wire: [UInt8] = []
-            try transport.begin(into: &wire)
+            try transport.beginHandshake(into: &wire)
             while true {
                 guard send(descriptor, wire, wire.count, Int32(MSG_NOSIGNAL)) == wire.count else { throw Failure.ofCall("send") }
-                if transport.isReady { return transport }
+                if transport.isHandshakeComplete { return transport }
                 wire = []
                 let count = recv(descriptor, buffer.baseAddress, 16 << 10, 0)
                 guard count > 0 else { throw Failure("the handshake was cut off") }
                 let room = UnsafeMutableRawBufferPointer(rebasing: buffer[(16 << 10)...])
-                _ = try transport.open(UnsafeRawBufferPointer(rebasing: buffer[..<count]), into: room, answering: &wire)
+                _ = try transport.decrypt(UnsafeRawBufferPointer(rebasing: buffer[..<count]), into: room, answering: &wire)
             }
         } catch let failure as Failure {
             close(descriptor)
@@ -74,7 +74,7 @@ struct OpenSocket {
     func sealed(_ bytes: [UInt8]) -> [UInt8] {
         guard let transport else { return bytes }
         var wire: [UInt8] = []
-        do { try transport.seal(bytes, into: &wire) } catch { shutdown(descriptor, Int32(SHUT_RDWR)) }
+        do { try transport.encrypt(bytes, into: &wire) } catch { shutdown(descriptor, Int32(SHUT_RDWR)) }
         return wire
     }
 
@@ -90,7 +90,7 @@ struct OpenSocket {
         guard let transport else { return came }
         let room = UnsafeMutableRawBufferPointer(rebasing: buffer[most...])
         var wire: [UInt8] = []
-        guard let opened = try? transport.open(came, into: room, answering: &wire) else {
+        guard let opened = try? transport.decrypt(came, into: room, answering: &wire) else {
             errno = 0
             return nil
         }

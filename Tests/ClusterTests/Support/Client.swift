@@ -244,7 +244,7 @@ struct Reply: Sendable {
             rows.append(values.map { $0.map { String(decoding: $0, as: UTF8.self) } })
             return false
         case .error(let failure), .endError(let failure):
-            error = (failure.code, failure.state, String(decoding: failure.message, as: UTF8.self))
+            error = (failure.code, failure.sqlState, String(decoding: failure.message, as: UTF8.self))
             return true
         }
     }

@@ -13,17 +13,17 @@ extension SimulatedNode {
 
     func read() {
         guard isServing, let leading else { return }
-        self.leading?.reads.came(Leading.Read(count: max(leading.watermarkCount, applied), floor: cluster.checker.told))
+        self.leading?.reads.enqueue(Leading.Read(count: max(leading.watermarkCount, applied), floor: cluster.checker.told))
         if cluster.chance(50) { sendHeartbeats() } else { answerReads() }
     }
 
     func answerReads() {
         guard let leading else { return }
         let peers = leading.peers.values
-        let answered = configuration.newestAnswered(to: id, sent: leading.reads.heartbeat) { voter in
+        let answered = configuration.newestMajorityHeartbeat(to: id, sent: leading.reads.lastHeartbeatNumber) { voter in
             peers.first { $0.member.id == voter }?.ack.heartbeat ?? 0
         }
-        for read in self.leading?.reads.answered(cluster.breaks(.readWithoutRound) ? .max : answered) ?? [] {
+        for read in self.leading?.reads.releaseReads(cluster.breaks(.readWithoutRound) ? .max : answered) ?? [] {
             cluster.checker.read(read.count, floor: read.floor, by: name)
             cluster.outcome.reads += 1
         }
@@ -32,7 +32,7 @@ extension SimulatedNode {
     /// A planned switch: no new writes from now on; the one that holds most is asked to stand once it holds all.
     func handOver() {
         guard let leading, leading.isServing, leading.successor == nil else { return }
-        let others = configuration.holders.filter { $0 != id }
+        let others = configuration.dataVoters.filter { $0 != id }
         let target = others.max { leading.quorum.position(of: $0) < leading.quorum.position(of: $1) }
         guard let target else { return }
         tell("hands over to \(target)")
@@ -43,7 +43,7 @@ extension SimulatedNode {
 
     func successorAcknowledged(_ follower: NodeID) {
         guard let leading, leading.successor == follower, leading.quorum.position(of: follower) == log.end else { return }
-        perform(election.handOver(to: follower))
+        perform(election.transferLeadership(to: follower))
     }
 
     /// The switch came to nothing: it goes on.

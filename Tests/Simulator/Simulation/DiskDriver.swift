@@ -28,9 +28,9 @@ extension SimulatedNode {
     /// How far its database may apply now.
     private var applyLimit: Int {
         // A master's has what it wrote itself.
-        guard leading.map({ $0.takeover?.isStillSlave ?? false }) ?? true else { return 0 }
+        guard leading.map({ $0.takeover?.isDatabaseStillSlave ?? false }) ?? true else { return 0 }
         if cluster.breaks(.applyAboveWatermark) { return log.durable }
-        let limit = following.limit.position(written: log.end, durable: log.position(log.durable))
+        let limit = following.limit.lastApplicablePosition(written: log.end, durable: log.position(log.durable))
         // The database takes what comes by its place alone.
         return min(Int(limit.sequence), log.count)
     }

@@ -45,7 +45,7 @@ struct EntryLog {
 
     mutating func cut(to count: Int) {
         entries.removeSubrange(count...)
-        history.cut(to: position(count))
+        history.truncate(to: position(count))
         durable = min(durable, count)
         cuts += 1
     }
@@ -56,6 +56,6 @@ struct EntryLog {
     func history(from applied: Int) -> LogHistory {
         guard applied > 0 else { return history }
         let first = entries[applied - 1].sequence
-        return LogHistory(history.runs.filter { $0.last >= first }, isComplete: false) ?? history
+        return LogHistory(history.runs.filter { $0.lastSequence >= first }, isComplete: false) ?? history
     }
 }

@@ -51,9 +51,9 @@ extension SimulatedNode {
     func offered(_ list: MemberList) {
         // One that was not let in yet has none; a node that leads knows best, unless the list is that of a later leader.
         guard folder.id != nil else { return }
-        if leading != nil { return perform(election.saw(list.configuration.stamp.epoch, nowMs: nowMs)) }
+        if leading != nil { return perform(election.observeEpoch(list.configuration.stamp.epoch, nowMs: nowMs)) }
         guard list.configuration.stamp > configuration.stamp else { return }
-        switch list.fault(for: folder.identity) {
+        switch list.validationError(for: folder.identity) {
         case nil:
             // Now it is known where the leader is.
             if store(list), following.leader == nil, let leader = election.leader, leader != id { follow(leader) }
@@ -101,6 +101,6 @@ extension SimulatedCluster {
     /// The nodes that vote and hold the log, by the newest list there is.
     private var voters: [SimulatedNode] {
         let newest = nodes.map(\.configuration).max { $0.stamp < $1.stamp } ?? .unknown
-        return newest.holders.compactMap { newest.member($0).flatMap(node) }
+        return newest.dataVoters.compactMap { newest.member($0).flatMap(node) }
     }
 }

@@ -80,14 +80,14 @@ extension SimulatedNode {
         let gone = following.leader
         hangUp()
         retryLater()
-        if let gone { perform(election.leaderGone(gone.id, nowMs: nowMs)) }
+        if let gone { perform(election.leaderDisconnected(gone.id, nowMs: nowMs)) }
     }
 
     // MARK: Messages
 
     func followerReceived(_ message: StreamMessage, on link: Int) {
         guard following.link == link, leading == nil else { return }
-        if let leader = following.leader { perform(election.heardLeader(leader.id, epoch: leader.epoch, nowMs: nowMs)) }
+        if let leader = following.leader { perform(election.recordLeaderContact(leader.id, epoch: leader.epoch, nowMs: nowMs)) }
         switch message {
         case .welcome(let id, let leader, let epoch): joined(id, leader, epoch, on: link)
         case .refused(let master):
@@ -131,7 +131,7 @@ extension SimulatedNode {
                 own: id, hardState: election.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: cluster.random.next(),
                 nowMs: nowMs)
         }
-        perform(election.heardLeader(leader, epoch: epoch, nowMs: nowMs), then: .admitted(leader, epoch, link: link))
+        perform(election.recordLeaderContact(leader, epoch: epoch, nowMs: nowMs), then: .admitted(leader, epoch, link: link))
     }
 
     /// The epoch is on disk: what is acknowledged from here on no earlier master can cut.
@@ -174,7 +174,7 @@ extension SimulatedNode {
 
     private func committed(_ commitment: CommitLimit) {
         guard following.isMatched else { return }
-        _ = following.limit.committed(commitment, applied: log.position(applied))
+        _ = following.limit.raiseCommitLimit(commitment, applied: log.position(applied))
         applyMore()
     }
 
@@ -192,7 +192,7 @@ extension SimulatedNode {
     func lookAtTail() {
         guard isShort, following.isMatched, let leader = following.leader, let heartbeat = following.heartbeat else { return }
         let durable = log.position(log.durable)
-        guard following.tail.isSettled(leaderEnd: heartbeat.position, epoch: leader.epoch, durable: durable) else { return }
+        guard following.tail.hasRecovered(leaderEnd: heartbeat.position, epoch: leader.epoch, durable: durable) else { return }
         tell("need not have what it lost behind \(durable)")
         folder.acknowledged = durable
     }

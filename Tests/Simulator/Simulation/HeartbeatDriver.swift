@@ -6,7 +6,7 @@ extension SimulatedNode {
     func heartbeat() {
         guard leading != nil else { return }
         // A leader that nobody would follow in office stays: reads and writes have their own conditions.
-        if elects, let standing { perform(election.ticked(nowMs: nowMs, standing: standing)) }
+        if elects, let standing { perform(election.checkTimeouts(nowMs: nowMs, standing: standing)) }
         guard let leading, isUp, !isDying else { return }
         let linked = Set(leading.peers.values.map(\.member.id))
         for member in configuration.members where member.id != id && !linked.contains(member.id) { send(.leads(leading.epoch), to: member.id) }
@@ -20,11 +20,11 @@ extension SimulatedNode {
     func sendHeartbeats() {
         guard var leading else { return }
         leading.reads.heartbeatBegan()
-        let number = leading.reads.heartbeat
+        let number = leading.reads.lastHeartbeatNumber
         leading.sentMs[number] = nowMs
         leading.sentMs[number &- 256] = nil
         leading.lastHeartbeatPosition =
-            leading.takeover.map { $0.phase == .serving ? log.position(applied) : Position($0.marker) } ?? log.position(applied)
+            leading.takeover.map { $0.phase == .serving ? log.position(applied) : Position($0.epochMarker) } ?? log.position(applied)
         self.leading = leading
         let heartbeat = Heartbeat(number: number, position: leading.lastHeartbeatPosition, commitment: commitment)
         for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.send(.heartbeat(heartbeat), on: peer.link, toLeader: false) }
@@ -51,12 +51,12 @@ extension SimulatedNode {
         if peer.member.kind == .witness {
             cluster.send(.resume(after: .start), on: link, toLeader: false)
         } else {
-            let point = log.history.led(by: leading.server).resumePoint(for: history)
+            let point = log.history.ledByWriter(by: leading.server).resumePoint(for: history)
             guard let point, let count = log.count(upTo: point) else {
                 return cluster.checker.report("\(cluster.nodes[place].name) has \(history.end), which its leader \(name) lacks")
             }
             cluster.send(.resume(after: point), on: link, toLeader: false)
-            self.leading?.quorum.resumed(by: peer.member.id, at: point)
+            self.leading?.quorum.replicationResumed(by: peer.member.id, at: point)
             peer.ack.received = point
             peer.sent = count
         }
@@ -68,12 +68,12 @@ extension SimulatedNode {
 
     private func progressed(_ ack: Ack, on link: Int) {
         let place = cluster.links[link].follower
-        guard let peer = leading?.peers[place], peer.link == link, folder.list.holds(peer.member) else { return }
+        guard let peer = leading?.peers[place], peer.link == link, folder.list.contains(peer.member) else { return }
         let id = peer.member.id
         leading?.peers[place]?.ack = ack
         leading?.peers[place]?.heardMs = nowMs
         if ack.heartbeat != peer.ack.heartbeat {
-            if let sentMs = leading?.sentMs[ack.heartbeat] { election.heard(from: id, sentMs: sentMs) }
+            if let sentMs = leading?.sentMs[ack.heartbeat] { election.recordHeartbeatAck(from: id, sentMs: sentMs) }
             answerReads()
         }
         if ack.members != peer.ack.members { installed(by: id, ack.members) }
@@ -81,6 +81,6 @@ extension SimulatedNode {
         if leading?.quorum.acked(by: id, to: ack.received) == true { watermarkMoved() }
         promote(id, keepsUp: ack.received >= leading?.lastHeartbeatPosition ?? .start)
         successorAcknowledged(id)
-        if let marker = leading?.takeover?.marker, ack.received < Position(marker) { tenderMoment() }
+        if let marker = leading?.takeover?.epochMarker, ack.received < Position(marker) { tenderMoment() }
     }
 }

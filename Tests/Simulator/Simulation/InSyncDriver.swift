@@ -8,9 +8,9 @@ extension SimulatedNode {
         guard var leading else { return }
         let heard = leading.peers.values.filter { $0.isMatched && nowMs - $0.heardMs < SimulatedCluster.electionTimeoutMs / 2 }
         // Once more: it may not have been answered.
-        let again = leading.inSync?.pending.map { [InSyncSet.Action.record($0)] } ?? []
+        let again = leading.inSync?.pendingRecord.map { [InSyncSet.Action.storeOnWitness($0)] } ?? []
         let holders = leading.changes?.installedBy ?? []
-        let found = leading.inSync?.foundInSync(Set(heard.map(\.member.id)).union([id]), quorum: leading.quorum, listHolders: holders)
+        let found = leading.inSync?.proposeMembers(Set(heard.map(\.member.id)).union([id]), quorum: leading.quorum, listHolders: holders)
         let actions = again + (found ?? [])
         self.leading = leading
         perform(actions)
@@ -29,8 +29,8 @@ extension SimulatedNode {
     /// The list of members is another one, or more nodes have it.
     func witnessChanged() {
         guard let leading, leading.inSync != nil, configuration.witness == nil else { return }
-        self.leading?.inSync?.witnessLeft()
-        guard self.leading?.inSync?.mayEnd(installedBy: leading.changes?.installedBy ?? []) ?? false else { return }
+        self.leading?.inSync?.witnessRemoved()
+        guard self.leading?.inSync?.canBeDropped(installedBy: leading.changes?.installedBy ?? []) ?? false else { return }
         self.leading?.inSync = nil
         self.leading?.changes?.oldListsCannotElect()
         if folder.othersMayElect { guard store({ $0.othersMayElect = false }) else { return } }
@@ -40,13 +40,13 @@ extension SimulatedNode {
     private func perform(_ actions: [InSyncSet.Action]) {
         for action in actions {
             switch action {
-            case .record(let record):
+            case .storeOnWitness(let record):
                 guard let witness = configuration.witness else { continue }
                 send(.record(record), to: witness)
                 guard cluster.breaks(.shrinkBeforeRecorded) else { continue }
                 let early = leading?.inSync?.recorded(record) ?? []
                 perform(early)
-            case .count(let nodes):
+            case .requireCopiesOn(let nodes):
                 tell("counts on all of \(nodes)")
                 configureGate()
             }
@@ -55,8 +55,8 @@ extension SimulatedNode {
 
     /// The witness has this on disk.
     func recorded(_ kept: InSyncRecord) {
-        guard let pending = leading?.inSync?.pending else { return }
-        let actions = (pending == kept ? leading?.inSync?.recorded(kept) : leading?.inSync?.outnumbered(by: kept)) ?? []
+        guard let pending = leading?.inSync?.pendingRecord else { return }
+        let actions = (pending == kept ? leading?.inSync?.recorded(kept) : leading?.inSync?.renumberPendingRecord(by: kept)) ?? []
         perform(actions)
     }
 }

@@ -10,14 +10,14 @@ extension SimulatedNode {
         cluster.outcome.elections += 1
         tell("leads epoch \(epoch) from \(log.end), applied \(applied)")
         hangUp()
-        guard let (takeover, actions) = Takeover.begun(epoch, own: id, logEnd: log.end) else { return }
-        let epochStart = cluster.breaks(.commitOldEpochByCount) ? 0 : takeover.marker.sequence
+        guard let (takeover, actions) = Takeover.start(epoch, own: id, logEnd: log.end) else { return }
+        let epochStart = cluster.breaks(.commitOldEpochByCount) ? 0 : takeover.epochMarker.sequence
         leading = Leading(
-            epoch: epoch, server: takeover.marker.server, takeover: takeover, tailCount: log.count + 1, isLogOpen: true,
+            epoch: epoch, server: takeover.epochMarker.serverID, takeover: takeover, tailCount: log.count + 1, isLogOpen: true,
             quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start, epochStart: epochStart), answered: log.count + 1)
-        guard beginMembership(marker: Position(takeover.marker)) else { return }
+        guard beginMembership(marker: Position(takeover.epochMarker)) else { return }
         if configuration.witness != nil {
-            leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.marker), configuration: configuration)
+            leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.epochMarker), configuration: configuration)
         }
         configureGate()
         perform(actions)
@@ -34,7 +34,7 @@ extension SimulatedNode {
         log.synced(log.count)
         election.leadUnelected(nowMs: nowMs)
         leading = Leading(
-            epoch: epoch, server: writer.server, takeover: nil, tailCount: log.count, isLogOpen: false,
+            epoch: epoch, server: writer.serverID, takeover: nil, tailCount: log.count, isLogOpen: false,
             quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start), answered: log.count)
         // In the same step: no link comes between.
         if !cluster.breaks(.linksBeforeFounding) { guard beginMembership(marker: .start) else { return } }
@@ -54,7 +54,7 @@ extension SimulatedNode {
         guard let leading, leading.epoch == epoch else { return }
         self.leading = nil
         for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.breakLink(peer.link, noticeUs: 20_000) }
-        if leading.takeover?.isStillSlave ?? false { dial() } else { restartAsSlave() }
+        if leading.takeover?.isDatabaseStillSlave ?? false { dial() } else { restartAsSlave() }
     }
 
     func tenderMoment() {
@@ -67,13 +67,13 @@ extension SimulatedNode {
         for action in actions {
             switch action {
             case .appendMarker(let marker):
-                log.append(Entry(server: marker.server, sequence: marker.sequence, value: 0))
+                log.append(Entry(server: marker.serverID, sequence: marker.sequence, value: 0))
                 syncLog()
             case .apply(let position):
-                _ = following.limit.committed(.upTo(position), applied: log.position(applied))
+                _ = following.limit.raiseCommitLimit(.upTo(position), applied: log.position(applied))
                 applyMore()
                 leaderApplied()
-            case .open(let server):
+            case .enableWrites(let server):
                 tell("opens its database as \(server)")
                 guard store({ $0.wrote = true }) else { return }
                 let isOpen = !cluster.chance(cluster.weather.openFailsPercent)
@@ -86,7 +86,7 @@ extension SimulatedNode {
 
     func leaderApplied() {
         guard var takeover = leading?.takeover else { return }
-        let actions = takeover.applied(to: log.position(applied))
+        let actions = takeover.databaseApplied(to: log.position(applied))
         leading?.takeover = takeover
         perform(actions)
     }
@@ -94,7 +94,7 @@ extension SimulatedNode {
     func opened(_ epoch: Epoch, _ isOpen: Bool) {
         guard let leading, leading.epoch == epoch else { return }
         guard var takeover = leading.takeover else { return openedUnelected() }
-        let actions = isOpen ? takeover.opened() : takeover.databaseFailed()
+        let actions = isOpen ? takeover.writesEnabled() : takeover.databaseFailed()
         self.leading?.takeover = takeover
         perform(actions)
     }
@@ -147,7 +147,7 @@ extension SimulatedNode {
     }
 
     func leaderSynced() {
-        let moved = leading?.quorum.ownIsDurable(to: log.position(log.durable)) == true
+        let moved = leading?.quorum.masterSynced(to: log.position(log.durable)) == true
         if log.durable == leading?.tailCount { tenderMoment() }
         ship()
         if moved { watermarkMoved() }
@@ -155,7 +155,7 @@ extension SimulatedNode {
 
     var commitment: CommitLimit {
         guard let quorum = leading?.quorum else { return .upTo(.start) }
-        let waits = quorum.copies > 1 || configuration.witness != nil || leading?.inSync != nil
+        let waits = quorum.requiredCopies > 1 || configuration.witness != nil || leading?.inSync != nil
         // What was sent ahead of this node's disk, when nodes elected, is there first.
         return waits || log.durable < log.count ? .upTo(quorum.watermark) : .all
     }

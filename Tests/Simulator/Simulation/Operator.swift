@@ -9,7 +9,7 @@ extension SimulatedCluster {
         if breaks(.reconfigureAtOnce) { return leader.replaceMembersAtOnce() }
         let new = nodes.filter { !$0.isWanted }
         // The master answered that it is removed: for good, whoever leads next.
-        let isSettled = leader.leading?.changes?.isSettled ?? false
+        let isSettled = leader.leading?.changes?.isListCommitted ?? false
         let gone = nodes.filter { node in
             node.isRemoved && node.isUp && isExpendable(node) && isSettled && !leader.configuration.members.contains { $0.uuid == node.folder.uuid }
         }
@@ -23,7 +23,7 @@ extension SimulatedCluster {
     private func remove(by leader: SimulatedNode) {
         let others = leader.configuration.members.filter { $0.id != leader.id }
         // Mostly they leave enough that the cluster elects.
-        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.configuration.holders.count > 3 || chance(15) else {
+        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.configuration.dataVoters.count > 3 || chance(15) else {
             return
         }
         leader.tell("is to remove \(member.id)")
@@ -80,6 +80,6 @@ extension SimulatedNode {
         guard leading == nil, !isAsking else { return }
         tell("is to be master")
         promotedUntilMs = nowMs + 2 * SimulatedCluster.electionTimeoutMs
-        if let standing, standing.mayCampaign(id) { perform(election.stand(nowMs: nowMs, standing: standing)) }
+        if let standing, standing.mayCampaign(id) { perform(election.campaignNow(nowMs: nowMs, standing: standing)) }
     }
 }

@@ -22,7 +22,7 @@ extension SimulatedNode {
             return list.configuration.stamp < configuration.stamp ? send(.members(folder.list), at: sender.place) : offered(list)
         }
         // One of the two does not know the other's list.
-        guard !message.isAsked || folder.list.hears(sender.id, uuid: sender.uuid, own: id) else {
+        guard !message.isAsked || folder.list.acceptsPeer(sender.id, uuid: sender.uuid, own: id) else {
             return send(.members(folder.list), at: sender.place)
         }
         if message.isAsked { askers[sender.id] = sender.place }
@@ -31,12 +31,12 @@ extension SimulatedNode {
         case .members: break
         case .leads(let epoch):
             send(.epoch(election.epoch), at: sender.place)
-            if epoch >= election.epoch { perform(election.heardLeader(sender.id, epoch: epoch, nowMs: nowMs)) }
+            if epoch >= election.epoch { perform(election.recordLeaderContact(sender.id, epoch: epoch, nowMs: nowMs)) }
         case .epochWanted: send(.epoch(election.epoch), at: sender.place)
-        case .epoch(let epoch): perform(election.saw(epoch, nowMs: nowMs))
+        case .epoch(let epoch): perform(election.observeEpoch(epoch, nowMs: nowMs))
         case .record(let record):
             // Of a leader of this epoch, or a later one that has not been heard of yet.
-            perform(election.heardLeader(sender.id, epoch: record.epoch, nowMs: nowMs), then: .keep(record, sender))
+            perform(election.recordLeaderContact(sender.id, epoch: record.epoch, nowMs: nowMs), then: .keep(record, sender))
         case .recorded(let record): recorded(record)
         }
     }
@@ -45,12 +45,12 @@ extension SimulatedNode {
         guard let standing else { return }
         switch message {
         case .voteRequest(let request):
-            let believed = VoterState(logEnd: .start, configuration: configuration, isElectable: standing.isElectable, trusted: standing.trusted)
+            let believed = VoterState(logEnd: .start, configuration: configuration, isElectable: standing.isElectable, trusted: standing.inSyncCandidates)
             let votes = cluster.breaks(.voteWithoutLogCheck) ? believed : standing
             perform(election.received(request, from: sender, nowMs: nowMs, standing: votes))
         case .voteReply(let reply): perform(election.received(reply, from: sender, nowMs: nowMs, standing: standing))
         case .timeoutNow(let epoch):
-            perform(election.timeoutNow(epoch, from: sender, nowMs: nowMs, standing: self.standing(isAsked: true) ?? standing))
+            perform(election.receiveTimeoutNow(epoch, from: sender, nowMs: nowMs, standing: self.standing(isAsked: true) ?? standing))
         case .configuration: break
         }
     }

@@ -11,23 +11,23 @@ extension SimulatedNode {
         var own = ownMember
         // Who stands there under this node's id it takes for itself.
         if cluster.breaks(.linksBeforeFounding) { own = configuration.member(id) ?? own }
-        let (begun, actions) = MemberChanges.begun(
+        let (begun, actions) = MemberChanges.start(
             own: own, epoch: leading.epoch, list: folder.list, rules: cluster.rules, marker: marker, othersMayElect: folder.othersMayElect)
         return perform(actions, begun)
     }
 
     /// Makes a change, durably. Nil: it is not made, since this node does not lead or its disk fails.
     private func change<Value>(
-        _ make: (inout MemberChanges, MemberChanges.Facts) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
+        _ make: (inout MemberChanges, MemberChanges.ClusterView) throws(MembershipRefusal) -> (Value, [MemberChanges.Action])
     ) throws(MembershipRefusal) -> Value? {
-        guard var next = leading?.changes, let before = facts, perform(next.reviewed(before), next), let now = facts else { return nil }
+        guard var next = leading?.changes, let before = facts, perform(next.reviewElectionRules(before), next), let now = facts else { return nil }
         let (value, actions) = try make(&next, now)
         return perform(actions, next) ? value : nil
     }
 
-    private var facts: MemberChanges.Facts? {
+    private var facts: MemberChanges.ClusterView? {
         leading.map {
-            MemberChanges.Facts(
+            MemberChanges.ClusterView(
                 rules: cluster.rules, quorum: $0.quorum, logEnd: log.position(log.durable), present: Set($0.peers.values.map(\.member.id)))
         }
     }
@@ -44,8 +44,8 @@ extension SimulatedNode {
         for action in actions {
             switch action {
             case .install: continue
-            case .spread: membersChanged()
-            case .count(let voters, let copies): count(voters, copies: copies)
+            case .distributeList: membersChanged()
+            case .requireCopies(let voters, let copies): count(voters, copies: copies)
             }
         }
         return true
@@ -63,7 +63,7 @@ extension SimulatedNode {
     /// A follower has the list with this stamp on disk.
     func installed(by id: NodeID, _ stamp: ConfigurationStamp) {
         let before = leading?.changes?.othersMayElect
-        leading?.changes?.installed(by: id, stamp)
+        leading?.changes?.recordInstallation(by: id, stamp)
         witnessChanged()
         // That may have been the last that could have elected another by an older one.
         guard before == true, !elects else { return }
@@ -151,9 +151,9 @@ extension SimulatedNode {
 
     /// Whose copies count, and how many of them it takes.
     var counted: (voters: [NodeID], copies: Int) {
-        if let counted = leading?.inSync?.counted ?? (configuration.witness == nil ? nil : configuration.holders) { return (counted, counted.count) }
-        let holders = Set(configuration.holders).union([id]).sorted()
-        return (holders, leading?.changes?.copies(cluster.rules) ?? cluster.rules.copies(holders.count))
+        if let counted = leading?.inSync?.requiredNodes ?? (configuration.witness == nil ? nil : configuration.dataVoters) { return (counted, counted.count) }
+        let holders = Set(configuration.dataVoters).union([id]).sorted()
+        return (holders, leading?.changes?.requiredCopies(cluster.rules) ?? cluster.rules.requiredCopies(holders.count))
     }
 
     func configureGate() {

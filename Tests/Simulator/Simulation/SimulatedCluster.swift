@@ -56,7 +56,7 @@ package final class SimulatedCluster {
     private func begin(_ voters: Int, _ witness: Int?) {
         let members = (0..<voters).map { place in
             Member(
-                id: NodeID(rawValue: UInt32(place + 1)) ?? .unnamed, uuid: "u\(place)", address: Self.address(place),
+                id: NodeID(rawValue: UInt32(place + 1)) ?? .unassigned, uuid: "u\(place)", address: Self.address(place),
                 kind: place == witness ? .witness : .voter)
         }
         let configuration = Configuration(stamp: ConfigurationStamp(epoch: .first, version: 1), members: members)
@@ -145,7 +145,7 @@ package final class SimulatedCluster {
         return nodes.allSatisfy { node in
             guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
             // Taken out while it was away, with all that it knows: nobody is left to tell it.
-            if leader.folder.list.removed.contains(where: { $0.uuid == node.folder.uuid }) { return true }
+            if leader.folder.list.removedMembers.contains(where: { $0.uuid == node.folder.uuid }) { return true }
             return leader.configuration.members.contains { $0.uuid == node.folder.uuid } && node.applied >= calmAcknowledged
         }
     }

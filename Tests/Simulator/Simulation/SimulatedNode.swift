@@ -15,7 +15,7 @@ final class SimulatedNode {
     /// Somebody started it: it is to be up.
     var isWanted = false
     /// It knows that it was taken out of the cluster: its master said so, or its list does.
-    var isRemoved: Bool { wasRefused || folder.list.removed.contains { $0.uuid == folder.uuid } }
+    var isRemoved: Bool { wasRefused || folder.list.removedMembers.contains { $0.uuid == folder.uuid } }
     var wasRefused = false
 
     // On disk.
@@ -72,11 +72,11 @@ final class SimulatedNode {
         isLame = Int((seed >> 16) % 100) < cluster.weather.lamePercent
         clock = Clock(baseUs: Int(seed % 1_000_000_000), permille: 800 + Int(seed >> 32) % 401)
         election = Election(
-            own: folder.id ?? .unnamed, hardState: folder.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: seed, nowMs: 0)
+            own: folder.id ?? .unassigned, hardState: folder.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: seed, nowMs: 0)
     }
 
     /// The number it has, or the one it answers with until its master gives it one.
-    var id: NodeID { folder.id ?? .unnamed }
+    var id: NodeID { folder.id ?? .unassigned }
     var configuration: Configuration { folder.list.configuration }
     var nowMs: Int { clock.nowMs(cluster.nowUs) }
 
@@ -91,7 +91,7 @@ final class SimulatedNode {
 
     // MARK: Who it is in an election
 
-    var elects: Bool { cluster.rules.elects(configuration) }
+    var elects: Bool { cluster.rules.allowsElections(configuration) }
 
     /// Nil while its part is not known.
     var standing: VoterState? { standing(isAsked: nowMs < promotedUntilMs) }
@@ -100,7 +100,7 @@ final class SimulatedNode {
     func standing(isAsked: Bool) -> VoterState? {
         if isAsking { return nil }
         if let leading {
-            let position = leading.takeover.map { Position($0.marker) } ?? log.position(applied)
+            let position = leading.takeover.map { Position($0.epochMarker) } ?? log.position(applied)
             let end = max(log.position(log.durable), position)
             return VoterState(logEnd: LogEnd(end), configuration: configuration, isElectable: false)
         }
@@ -110,7 +110,7 @@ final class SimulatedNode {
             isElectable: Candidacy(isWanted: elects || isAsked).isElectable)
     }
 
-    private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? configuration.holders : folder.inSync?.members ?? [] }
+    private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? configuration.dataVoters : folder.inSync?.members ?? [] }
 
     // MARK: Events
 
@@ -154,7 +154,7 @@ final class SimulatedNode {
 
     private func handle(_ event: OwnEvent) {
         switch event {
-        case .due: if let standing { perform(election.ticked(nowMs: nowMs, standing: standing)) }
+        case .due: if let standing { perform(election.checkTimeouts(nowMs: nowMs, standing: standing)) }
         case .heartbeat: heartbeat()
         case .dial(let number): if number == following.dials { dial() }
         case .persisted: persisted()
@@ -170,7 +170,7 @@ final class SimulatedNode {
 
     func scheduleDue() {
         guard isUp, !election.isLeader else { return }
-        let wantedUs = clock.timeUs(ofMs: election.dueMs, nowUs: cluster.nowUs)
+        let wantedUs = clock.timeUs(ofMs: election.electionDeadlineMs, nowUs: cluster.nowUs)
         // A timer that is set already and comes earlier does no harm; it asks again.
         guard wantedUs < dueUs || dueUs <= cluster.nowUs else { return }
         // What is due can't be done without a standing; it is looked at again.

@@ -4,18 +4,18 @@ extension Election {
     /// Handles a request for this node's vote.
     package mutating func received(_ request: VoteRequest, from candidate: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
         var actions: [Action] = []
-        let isHeard = request.kind == .handOver || !isSticky(nowMs)
+        let isHeard = request.kind == .handOver || !hasActiveLeader(nowMs)
         // Ignore the epoch of a candidate with an older configuration, so that a removed node cannot disrupt the cluster.
-        let isKnown = standing.configuration.isKnown && request.stamp >= standing.configuration.stamp
-        if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adopt(request.epoch, nowMs: nowMs) }
+        let isKnown = standing.configuration.isKnown && request.configurationStamp >= standing.configuration.stamp
+        if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adoptEpoch(request.epoch, nowMs: nowMs) }
         // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses its in-sync set.
-        let isUpToDate = standing.trusted?.contains(candidate) ?? (request.logEnd >= standing.logEndMinForVote)
+        let isUpToDate = standing.inSyncCandidates?.contains(candidate) ?? (request.logEnd >= standing.logEndMinForVote)
         let isFit = isHeard && isKnown && isVoter(candidate, request, standing) && isUpToDate
         let isGranted = isFit && (request.kind == .preVote ? request.epoch > epoch : canVote(for: candidate, in: request.epoch))
         if isGranted, request.kind != .preVote { actions += grantVote(candidate, nowMs: nowMs) }
         let reply = VoteReply(isPreVote: request.kind == .preVote, asked: request.epoch, epoch: epoch, isGranted: isGranted)
         actions.append(.send(.voteReply(reply), to: candidate))
-        if request.stamp < standing.configuration.stamp { actions.append(.send(.configuration(standing.configuration), to: candidate)) }
+        if request.configurationStamp < standing.configuration.stamp { actions.append(.send(.configuration(standing.configuration), to: candidate)) }
         return actions
     }
 
@@ -23,29 +23,29 @@ extension Election {
     package mutating func received(_ reply: VoteReply, from voter: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
         // Send the configuration after a refusal: the refusing node may have the newer log, but not know that it is a voter and may campaign.
         let configurationUpdate = reply.isGranted ? [] : [Action.send(.configuration(standing.configuration), to: voter)]
-        guard reply.epoch <= epoch else { return adopt(reply.epoch, nowMs: nowMs) + configurationUpdate }
+        guard reply.epoch <= epoch else { return adoptEpoch(reply.epoch, nowMs: nowMs) + configurationUpdate }
         guard reply.isGranted else { return configurationUpdate }
         switch stage {
-        case .preCandidate(var round) where reply.isPreVote && reply.asked == epoch.next:
+        case .preCandidate(var round) where reply.isPreVote && reply.requestedEpoch == epoch.next:
             round.votes.insert(voter)
             stage = .preCandidate(round)
             // This node's state may have changed since it sent the pre-vote, so check its eligibility again.
-            return round.isWon && standing.mayCampaign(own) ? campaign(.vote, nowMs: nowMs, standing: standing) : []
-        case .candidate(var round) where !reply.isPreVote && reply.asked == epoch:
+            return round.isWon && standing.mayCampaign(ownID) ? campaign(.vote, nowMs: nowMs, standing: standing) : []
+        case .candidate(var round) where !reply.isPreVote && reply.requestedEpoch == epoch:
             round.votes.insert(voter)
             stage = .candidate(round)
             // The votes are valid only for the configuration under which they were requested.
-            return round.isWon && round.configuration == standing.configuration ? lead(nowMs: nowMs) : []
+            return round.isWon && round.configuration == standing.configuration ? becomeLeader(nowMs: nowMs) : []
         case .preCandidate, .candidate, .follower, .leader: return []
         }
     }
 
     /// Leader stickiness: a node that believes a leader is active does not help candidates to depose it. (Raft dissertation, 4.2.3)
-    private func isSticky(_ nowMs: Int) -> Bool { isLeader || heardLeaderMs.map { nowMs - $0 < electionTimeoutMs } ?? false }
+    private func hasActiveLeader(_ nowMs: Int) -> Bool { isLeader || lastLeaderContactMs.map { nowMs - $0 < electionTimeoutMs } ?? false }
 
     /// The candidate must be a voter in this node's configuration, unless the candidate has a newer configuration.
     private func isVoter(_ candidate: NodeID, _ request: VoteRequest, _ standing: VoterState) -> Bool {
-        request.stamp > standing.configuration.stamp || standing.configuration.member(candidate)?.kind == .voter
+        request.configurationStamp > standing.configuration.stamp || standing.configuration.member(candidate)?.kind == .voter
     }
 
     /// Failover Rule 1: one vote per epoch.
@@ -54,7 +54,7 @@ extension Election {
     }
 
     private mutating func grantVote(_ candidate: NodeID, nowMs: Int) -> [Action] {
-        wait(nowMs)
+        resetElectionTimer(nowMs)
         guard hardState.votedFor != candidate else { return [] }
         hardState.votedFor = candidate
         stage = .follower(leader: nil)
@@ -64,43 +64,43 @@ extension Election {
 
     mutating func campaign(_ kind: VoteRequest.Kind, nowMs: Int, standing: VoterState) -> [Action] {
         var actions = forgetLeader()
-        heardLeaderMs = nil
-        dueMs = nowMs + electionTimeoutMs / 2 + random.number(in: 0..<electionTimeoutMs / 2)
-        let round = Round(configuration: standing.configuration, votes: [own])
+        lastLeaderContactMs = nil
+        electionDeadlineMs = nowMs + electionTimeoutMs / 2 + random.number(in: 0..<electionTimeoutMs / 2)
+        let round = VotingRound(configuration: standing.configuration, votes: [ownID])
         if kind == .preVote {
             stage = .preCandidate(round)
         } else {
-            hardState = HardState(epoch: epoch.next, votedFor: own)
+            hardState = HardState(epoch: epoch.next, votedFor: ownID)
             stage = .candidate(round)
             actions.append(.persist(hardState))
-            if round.isWon { return actions + lead(nowMs: nowMs) }
+            if round.isWon { return actions + becomeLeader(nowMs: nowMs) }
         }
         let request = VoteRequest(
             kind: kind, epoch: kind == .preVote ? epoch.next : epoch, logEnd: standing.logEnd, stamp: standing.configuration.stamp)
-        return actions + standing.configuration.voters.filter { $0 != own }.map { .send(.voteRequest(request), to: $0) }
+        return actions + standing.configuration.voters.filter { $0 != ownID }.map { .send(.voteRequest(request), to: $0) }
     }
 
-    mutating func lead(nowMs: Int) -> [Action] {
-        stage = .leader(LeaderContact(own: own, sinceMs: nowMs))
+    mutating func becomeLeader(nowMs: Int) -> [Action] {
+        stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs))
         hasDeferredCampaign = false
         return [.lead(epoch)]
     }
 
     /// Moves to a later epoch as a follower.
-    mutating func adopt(_ later: Epoch, nowMs: Int) -> [Action] {
+    mutating func adoptEpoch(_ later: Epoch, nowMs: Int) -> [Action] {
         var actions = isLeader ? stopLeading(.newerEpoch(later), nowMs: nowMs) : []
         hardState = HardState(epoch: later)
         stage = .follower(leader: nil)
-        heardLeaderMs = nil
-        wait(nowMs)
+        lastLeaderContactMs = nil
+        resetElectionTimer(nowMs)
         actions += [.persist(hardState), .follow(leader: nil, later)]
         return actions
     }
 
     mutating func stopLeading(_ why: StepDownReason, nowMs: Int) -> [Action] {
         stage = .follower(leader: nil)
-        heardLeaderMs = nil
-        wait(nowMs)
+        lastLeaderContactMs = nil
+        resetElectionTimer(nowMs)
         return [.stopLeading(epoch, why)]
     }
 
@@ -111,7 +111,7 @@ extension Election {
     }
 
     /// The timeout is randomized so that nodes do not all campaign at once.
-    mutating func wait(_ nowMs: Int) { dueMs = nowMs + random.number(in: electionTimeoutMs..<2 * electionTimeoutMs) }
+    mutating func resetElectionTimer(_ nowMs: Int) { electionDeadlineMs = nowMs + random.number(in: electionTimeoutMs..<2 * electionTimeoutMs) }
 }
 
 extension Epoch {

@@ -22,7 +22,7 @@ package struct Election: Sendable {
     }
 
     /// A round of voting in progress.
-    struct Round: Equatable, Sendable {
+    struct VotingRound: Equatable, Sendable {
         let configuration: Configuration
         var votes: Set<NodeID>
 
@@ -31,19 +31,19 @@ package struct Election: Sendable {
 
     enum Stage: Equatable, Sendable {
         case follower(leader: NodeID?)
-        case preCandidate(Round)
-        case candidate(Round)
+        case preCandidate(VotingRound)
+        case candidate(VotingRound)
         case leader(LeaderContact)
     }
 
-    let own: NodeID
+    let ownID: NodeID
     package let electionTimeoutMs: Int
     package internal(set) var hardState: HardState
     var stage = Stage.follower(leader: nil)
     /// The time of the last contact from a leader; nil if there was none or the leader is gone.
-    var heardLeaderMs: Int?
+    var lastLeaderContactMs: Int?
     /// The deadline for the next call to `checkTimeouts` while this node is not the leader.
-    package internal(set) var dueMs: Int
+    package internal(set) var electionDeadlineMs: Int
     /// Whether this node has already delayed its campaign in favor of other nodes since the last contact from a leader.
     var hasDeferredCampaign = false
     var random: SplitMix64
@@ -54,12 +54,12 @@ package struct Election: Sendable {
     ///   - seed: Must differ between nodes.
     package init(own: NodeID, hardState: HardState, electionTimeoutMs: Int, seed: UInt64, nowMs: Int) {
         precondition(electionTimeoutMs >= 8)
-        self.own = own
+        self.ownID = own
         self.hardState = hardState
         self.electionTimeoutMs = electionTimeoutMs
         random = SplitMix64(seed: seed)
-        dueMs = nowMs
-        wait(nowMs)
+        electionDeadlineMs = nowMs
+        resetElectionTimer(nowMs)
     }
 
     package var epoch: Epoch { hardState.epoch }
@@ -69,7 +69,7 @@ package struct Election: Sendable {
     }
 
     /// The nodes that voted for this candidate in its current epoch. They no longer accept anything from an earlier leader.
-    package var votes: Set<NodeID> {
+    package var grantedVotes: Set<NodeID> {
         if case .candidate(let round) = stage { round.votes } else { [] }
     }
 
@@ -78,93 +78,93 @@ package struct Election: Sendable {
         switch stage {
         case .follower(let leader): leader
         case .preCandidate, .candidate: nil
-        case .leader: own
+        case .leader: ownID
         }
     }
 
     /// Call this at `electionDeadlineMs`, and at the heartbeat interval while this node is the leader.
-    package mutating func ticked(nowMs: Int, standing: VoterState) -> [Action] {
+    package mutating func checkTimeouts(nowMs: Int, standing: VoterState) -> [Action] {
         if case .leader(var contact) = stage {
             // Failover Rule 5: a leader steps down when no majority has responded for an election timeout.
-            let lost = contact.isLost(standing.configuration, timeoutMs: electionTimeoutMs, nowMs: nowMs)
+            let lost = contact.isQuorumLost(standing.configuration, timeoutMs: electionTimeoutMs, nowMs: nowMs)
             stage = .leader(contact)
             return lost ? stopLeading(.quorumLost, nowMs: nowMs) : []
         }
-        let alone = standing.configuration.voters == [own]
-        guard nowMs >= dueMs || alone else { return [] }
-        guard standing.mayCampaign(own) else {
-            wait(nowMs)
+        let alone = standing.configuration.voters == [ownID]
+        guard nowMs >= electionDeadlineMs || alone else { return [] }
+        guard standing.mayCampaign(ownID) else {
+            resetElectionTimer(nowMs)
             return forgetLeader()
         }
         if standing.campaignsLast, !hasDeferredCampaign, !alone {
             // Every node detects a silent leader within two timeouts. Waiting one extra timeout lets all other nodes campaign first.
-            (hasDeferredCampaign, dueMs) = (true, nowMs + electionTimeoutMs)
+            (hasDeferredCampaign, electionDeadlineMs) = (true, nowMs + electionTimeoutMs)
             return forgetLeader()
         }
         return campaign(alone ? .vote : .preVote, nowMs: nowMs, standing: standing)
     }
 
     /// Call this for any data from a leader. A leader of an earlier epoch is ignored; the caller should send it the current epoch.
-    package mutating func heardLeader(_ id: NodeID, epoch: Epoch, nowMs: Int) -> [Action] {
+    package mutating func recordLeaderContact(_ id: NodeID, epoch: Epoch, nowMs: Int) -> [Action] {
         guard epoch >= self.epoch else { return [] }
-        var actions = epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : []
-        if case .leader = stage { return id == own ? [] : stopLeading(.otherLeader(id), nowMs: nowMs) }
+        var actions = epoch > self.epoch ? adoptEpoch(epoch, nowMs: nowMs) : []
+        if case .leader = stage { return id == ownID ? [] : stopLeading(.otherLeader(id), nowMs: nowMs) }
         if leader != id { actions.append(.follow(leader: id, epoch)) }
         stage = .follower(leader: id)
-        heardLeaderMs = nowMs
+        lastLeaderContactMs = nowMs
         hasDeferredCampaign = false
-        wait(nowMs)
+        resetElectionTimer(nowMs)
         return actions
     }
 
     /// The link to the leader broke, or the leader announced that it is stopping. Schedules an election after a short random delay.
-    package mutating func leaderGone(_ id: NodeID, nowMs: Int) -> [Action] {
+    package mutating func leaderDisconnected(_ id: NodeID, nowMs: Int) -> [Action] {
         guard stage == .follower(leader: id) else { return [] }
-        heardLeaderMs = nil
-        dueMs = nowMs + random.number(in: 0..<electionTimeoutMs / 8)
+        lastLeaderContactMs = nil
+        electionDeadlineMs = nowMs + random.number(in: 0..<electionTimeoutMs / 8)
         return forgetLeader()
     }
 
     /// A follower acknowledged, in this epoch, the heartbeat that was sent to it at `sentMs`.
-    package mutating func heard(from follower: NodeID, sentMs: Int) {
+    package mutating func recordHeartbeatAck(from follower: NodeID, sentMs: Int) {
         guard case .leader(var contact) = stage else { return }
-        contact.answered(by: follower, sentMs: sentMs)
+        contact.recordHeartbeatAck(by: follower, sentMs: sentMs)
         stage = .leader(contact)
     }
 
     /// Adopts the epoch of a received message if it is later than the current one.
-    package mutating func saw(_ epoch: Epoch, nowMs: Int) -> [Action] { epoch > self.epoch ? adopt(epoch, nowMs: nowMs) : [] }
+    package mutating func observeEpoch(_ epoch: Epoch, nowMs: Int) -> [Action] { epoch > self.epoch ? adoptEpoch(epoch, nowMs: nowMs) : [] }
 
     /// Steps down voluntarily, and lets the other nodes campaign first in the next election.
     package mutating func resign(_ why: StepDownReason, nowMs: Int) -> [Action] {
         guard isLeader else { return [] }
         let actions = stopLeading(why, nowMs: nowMs)
-        dueMs += electionTimeoutMs
+        electionDeadlineMs += electionTimeoutMs
         return actions
     }
 
     /// This node remains the leader unless and until `target` is elected.
-    package func handOver(to target: NodeID) -> [Action] {
-        isLeader && target != own ? [.send(.timeoutNow(epoch), to: target)] : []
+    package func transferLeadership(to target: NodeID) -> [Action] {
+        isLeader && target != ownID ? [.send(.timeoutNow(epoch), to: target)] : []
     }
 
     /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster without elections.
-    package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: own, sinceMs: nowMs, voters: [own])) }
+    package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs, voters: [ownID])) }
 
     /// Campaigns immediately at an operator's request, even if there is a leader.
-    package mutating func stand(nowMs: Int, standing: VoterState) -> [Action] {
+    package mutating func campaignNow(nowMs: Int, standing: VoterState) -> [Action] {
         isLeader ? [] : campaign(.handOver, nowMs: nowMs, standing: standing)
     }
 
     /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes have are lost.
     package mutating func leadByForce(nowMs: Int) -> [Action] {
-        hardState = HardState(epoch: epoch.next, votedFor: own)
-        return [.persist(hardState)] + lead(nowMs: nowMs)
+        hardState = HardState(epoch: epoch.next, votedFor: ownID)
+        return [.persist(hardState)] + becomeLeader(nowMs: nowMs)
     }
 
     /// The leader asked this node to campaign immediately.
-    package mutating func timeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
-        guard epoch == self.epoch, leader == from, from != own, standing.mayCampaign(own) else { return [] }
+    package mutating func receiveTimeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
+        guard epoch == self.epoch, leader == from, from != ownID, standing.mayCampaign(ownID) else { return [] }
         return campaign(.handOver, nowMs: nowMs, standing: standing)
     }
 }

@@ -26,27 +26,27 @@ package struct VoteRequest: Equatable, Sendable {
     /// The epoch that the candidate would lead. For `preVote`, this is the epoch after the candidate's current one.
     package let epoch: Epoch
     package let logEnd: LogEnd
-    package let stamp: ConfigurationStamp
+    package let configurationStamp: ConfigurationStamp
 
     package init(kind: Kind, epoch: Epoch, logEnd: LogEnd, stamp: ConfigurationStamp) {
         self.kind = kind
         self.epoch = epoch
         self.logEnd = logEnd
-        self.stamp = stamp
+        self.configurationStamp = stamp
     }
 }
 
 /// The response to a `VoteRequest`.
 package struct VoteReply: Equatable, Sendable {
     package let isPreVote: Bool
-    package let asked: Epoch
+    package let requestedEpoch: Epoch
     /// The voter's current epoch.
     package let epoch: Epoch
     package let isGranted: Bool
 
     package init(isPreVote: Bool, asked: Epoch, epoch: Epoch, isGranted: Bool) {
         self.isPreVote = isPreVote
-        self.asked = asked
+        self.requestedEpoch = asked
         self.epoch = epoch
         self.isGranted = isGranted
     }

@@ -3,23 +3,23 @@ import ClusterModel
 /// The settings that determine whether a cluster elects its master automatically.
 package struct ElectionRules: Sendable {
     /// Automatic failover is enabled, and this node's database can be promoted to master.
-    package let isAutomatic: Bool
+    package let isFailoverAutomatic: Bool
     /// The operator accepts that a failover may lose acknowledged writes.
     package let mayLoseWrites: Bool
     /// Returns the number of nodes, including the master, that must store a write, given the number of voters.
-    package let copies: @Sendable (_ voters: Int) -> Int
+    package let requiredCopies: @Sendable (_ voters: Int) -> Int
 
     package init(isAutomatic: Bool, mayLoseWrites: Bool, copies: @escaping @Sendable (Int) -> Int) {
-        self.isAutomatic = isAutomatic
+        self.isFailoverAutomatic = isAutomatic
         self.mayLoseWrites = mayLoseWrites
-        self.copies = copies
+        self.requiredCopies = copies
     }
 
-    package func elects(_ configuration: Configuration) -> Bool {
+    package func allowsElections(_ configuration: Configuration) -> Bool {
         // Two nodes cannot determine which of them is partitioned off.
-        guard isAutomatic, configuration.voters.count >= 3 else { return false }
+        guard isFailoverAutomatic, configuration.voters.count >= 3 else { return false }
         // Every in-sync node stores each write, and the witness votes only for in-sync nodes.
         if configuration.witness != nil { return true }
-        return configuration.allowsFailover(copies: copies(configuration.holders.count), mayLoseWrites: mayLoseWrites)
+        return configuration.allowsFailover(copies: requiredCopies(configuration.dataVoters.count), mayLoseWrites: mayLoseWrites)
     }
 }

@@ -6,7 +6,7 @@ package struct VoterState: Equatable, Sendable {
     package let logEnd: LogEnd
     /// The last entry that the node ever acknowledged. It is beyond `logEnd` only if the disk lost data. Votes use this position, because a
     /// leader may have counted the ack toward a commit.
-    package let acknowledged: LogEnd
+    package let acknowledgedLogEnd: LogEnd
     package let configuration: Configuration
     /// Whether the node could serve as master: the database that it manages is running, failover is automatic, and no rebuild is active.
     /// A node votes even if this is false.
@@ -15,25 +15,25 @@ package struct VoterState: Equatable, Sendable {
     /// because it may be the only node that can send the complete log to the others.
     package let campaignsLast: Bool
     /// On a witness, the nodes that it may vote for regardless of their logs. Nil on a data node.
-    package let trusted: [NodeID]?
+    package let inSyncCandidates: [NodeID]?
 
     package init(
         logEnd: LogEnd, acknowledged: LogEnd = .start, configuration: Configuration, isElectable: Bool, campaignsLast: Bool = false,
         trusted: [NodeID]? = nil
     ) {
-        self.trusted = trusted
+        self.inSyncCandidates = trusted
         self.logEnd = logEnd
-        self.acknowledged = acknowledged
+        self.acknowledgedLogEnd = acknowledged
         self.configuration = configuration
         self.isElectable = isElectable
         self.campaignsLast = campaignsLast
     }
 
-    package var isShort: Bool { logEnd < acknowledged }
+    package var hasLostAckedEntries: Bool { logEnd < acknowledgedLogEnd }
 
     /// Failover Rule 1: the minimum log end that a candidate needs for this node's vote. A node that lost entries votes as if it had them.
-    package var logEndMinForVote: LogEnd { max(logEnd, acknowledged) }
+    package var logEndMinForVote: LogEnd { max(logEnd, acknowledgedLogEnd) }
 
     /// Learners, witnesses and nodes whose log lost acknowledged entries never campaign.
-    package func mayCampaign(_ own: NodeID) -> Bool { isElectable && !isShort && configuration.member(own)?.kind == .voter }
+    package func mayCampaign(_ own: NodeID) -> Bool { isElectable && !hasLostAckedEntries && configuration.member(own)?.kind == .voter }
 }

@@ -4,44 +4,44 @@
 package struct DatabaseHealthCheck: Sendable {
     package enum Trouble: Equatable, Sendable {
         /// The database has not responded for this long to a probe that any free server thread could answer.
-        case silent(ms: Int)
+        case unresponsive(ms: Int)
         /// Only this many bytes are free on the database's disk, so the next write fails or blocks.
-        case full(freeBytes: UInt64)
+        case diskFull(freeBytes: UInt64)
     }
 
     package static let tickMs = 500
     /// A disk counts as full below this many free bytes, and remains so until `diskRecoveredAtBytes` are free.
-    package static let lowBytes: UInt64 = 16 << 20
-    package static let enoughBytes: UInt64 = 64 << 20
+    package static let diskFullBelowBytes: UInt64 = 16 << 20
+    package static let diskRecoveredAtBytes: UInt64 = 64 << 20
     /// Temporary files can fill a disk briefly, so it is reported as full only after this long.
-    package static let fullForMs = 2000
+    package static let diskFullDelayMs = 2000
 
     /// Nil disables the timeout.
-    package var silentAfterMs: Int?
+    package var responseTimeoutMs: Int?
     private var unansweredTicks = 0
-    private var lowTicks = 0
+    private var lowDiskTicks = 0
     private var freeBytes: UInt64?
 
-    package init(silentAfterMs: Int?) { self.silentAfterMs = silentAfterMs }
+    package init(silentAfterMs: Int?) { self.responseTimeoutMs = silentAfterMs }
 
     /// Advances time by half a second.
     ///
     /// - Parameters:
     ///   - isAnswered: Whether every probe has received a response. An error counts as a response.
     ///   - freeBytes: The free space on the database's disk, or nil if unknown.
-    package mutating func ticked(isAnswered: Bool, freeBytes: UInt64?) {
+    package mutating func recordTick(isAnswered: Bool, freeBytes: UInt64?) {
         unansweredTicks = isAnswered ? 0 : unansweredTicks + 1
         self.freeBytes = freeBytes
-        let limit = lowTicks > 0 ? Self.enoughBytes : Self.lowBytes
-        lowTicks = (freeBytes ?? .max) < limit ? lowTicks + 1 : 0
+        let limit = lowDiskTicks > 0 ? Self.diskRecoveredAtBytes : Self.diskFullBelowBytes
+        lowDiskTicks = (freeBytes ?? .max) < limit ? lowDiskTicks + 1 : 0
     }
 
     /// The current problem, or nil if there is none. An unresponsive database takes precedence over a full disk.
-    package var trouble: Trouble? {
+    package var currentProblem: Trouble? {
         let silentMs = unansweredTicks * Self.tickMs
-        if let silentAfterMs, unansweredTicks > 0, silentMs >= silentAfterMs { return .silent(ms: silentMs) }
-        guard let freeBytes, lowTicks * Self.tickMs >= Self.fullForMs else { return nil }
-        return .full(freeBytes: freeBytes)
+        if let responseTimeoutMs, unansweredTicks > 0, silentMs >= responseTimeoutMs { return .unresponsive(ms: silentMs) }
+        guard let freeBytes, lowDiskTicks * Self.tickMs >= Self.diskFullDelayMs else { return nil }
+        return .diskFull(freeBytes: freeBytes)
     }
 }
 

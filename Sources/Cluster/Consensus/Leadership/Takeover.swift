@@ -22,7 +22,7 @@ package struct Takeover: Equatable, Sendable {
         /// Let the database apply the journal up to this position.
         case apply(through: Position)
         /// Restore full durability, make commits wait for a quorum, set this `server_id`, and allow writes.
-        case open(server: UInt32)
+        case enableWrites(server: UInt32)
         /// Start serving clients.
         case serve
         /// Give up leadership by calling `Election.resign`.
@@ -31,39 +31,39 @@ package struct Takeover: Equatable, Sendable {
 
     package let epoch: Epoch
     /// The epoch's first entry. Committing it commits all earlier entries.
-    package let marker: GTID
+    package let epochMarker: GTID
     package private(set) var phase = Phase.shipping
 
     /// This node won `epoch`, and its log ends at `logEnd`. Returns nil if the epoch is too large to encode in a `server_id`.
-    package static func begun(_ epoch: Epoch, own: NodeID, logEnd: Position) -> (Takeover, [Action])? {
+    package static func start(_ epoch: Epoch, own: NodeID, logEnd: Position) -> (Takeover, [Action])? {
         guard let writer = WriterID(epoch: epoch, node: own) else { return nil }
-        let takeover = Takeover(epoch: epoch, marker: GTID(domain: 0, server: writer.server, sequence: logEnd.sequence + 1))
+        let takeover = Takeover(epoch: epoch, marker: GTID(domain: 0, server: writer.serverID, sequence: logEnd.sequence + 1))
         // Failover Rule 2: do not apply the journal's uncommitted tail yet, because another leader may still truncate it.
-        return (takeover, [.appendMarker(takeover.marker)])
+        return (takeover, [.appendMarker(takeover.epochMarker)])
     }
 
     private init(epoch: Epoch, marker: GTID) {
         self.epoch = epoch
-        self.marker = marker
+        self.epochMarker = marker
     }
 
     /// A quorum stores everything up to `position`.
     package mutating func watermarkMoved(to position: Position) -> [Action] {
         // Failover Rule 2, and rule 4 for a restarted master: serve no client until a quorum has the whole tail in the new epoch.
-        guard phase == .shipping, position.sequence >= marker.sequence else { return [] }
+        guard phase == .shipping, position.sequence >= epochMarker.sequence else { return [] }
         phase = .applying
-        return [.apply(through: Position(marker))]
+        return [.apply(through: Position(epochMarker))]
     }
 
     /// The database has applied everything up to `position`.
-    package mutating func applied(to position: Position) -> [Action] {
-        guard phase == .applying, position.sequence >= marker.sequence else { return [] }
+    package mutating func databaseApplied(to position: Position) -> [Action] {
+        guard phase == .applying, position.sequence >= epochMarker.sequence else { return [] }
         phase = .opening
-        return [.open(server: marker.server)]
+        return [.enableWrites(server: epochMarker.serverID)]
     }
 
     /// The database now accepts writes, and each commit waits for a quorum.
-    package mutating func opened() -> [Action] {
+    package mutating func writesEnabled() -> [Action] {
         guard phase == .opening else { return [] }
         phase = .serving
         return [.serve]
@@ -73,7 +73,7 @@ package struct Takeover: Equatable, Sendable {
     /// slave, which rolls that tail back.
     ///
     /// Failover Rule 4: waiting commits are rolled back, never released.
-    package var isStillSlave: Bool { phase == .shipping || phase == .applying }
+    package var isDatabaseStillSlave: Bool { phase == .shipping || phase == .applying }
 
     /// The database crashed, or failed to apply the journal or to open for writes.
     package mutating func databaseFailed() -> [Action] {

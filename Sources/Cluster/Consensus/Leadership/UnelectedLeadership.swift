@@ -5,23 +5,23 @@ package struct UnelectedLeadership: Equatable, Sendable {
     /// The node's settings make it the master.
     package let isBootstrapNode: Bool
     /// The node was master when it stopped, so its database may contain writes that no other node has.
-    package let wrote: Bool
+    package let wasMaster: Bool
     /// The node's persisted election state.
     package let hardState: HardState
     /// Other nodes may have received transactions from this node that its own disk has lost.
-    package let mayLackWhatItSent: Bool
+    package let mayHaveLostSentWrites: Bool
     /// The node's member list disabled elections, but nodes that did not have that list yet may have elected another master.
     package let othersMayElect: Bool
     /// It is not known yet whether the cluster committed the node's last writes as master.
-    package let isUnsettled: Bool
+    package let hasInDoubtWrites: Bool
 
     package init(isBootstrapNode: Bool, wrote: Bool, hardState: HardState, mayLackWhatItSent: Bool, othersMayElect: Bool, isUnsettled: Bool) {
         self.isBootstrapNode = isBootstrapNode
-        self.wrote = wrote
+        self.wasMaster = wrote
         self.hardState = hardState
-        self.mayLackWhatItSent = mayLackWhatItSent
+        self.mayHaveLostSentWrites = mayLackWhatItSent
         self.othersMayElect = othersMayElect
-        self.isUnsettled = isUnsettled
+        self.hasInDoubtWrites = isUnsettled
     }
 
     /// Whether the node may lead. Check again after asking the other members for a later epoch: a member list may have arrived meanwhile.
@@ -30,7 +30,7 @@ package struct UnelectedLeadership: Equatable, Sendable {
         guard !configuration.isKnown || configuration.member(own)?.kind == .voter else { return false }
         // An epoch that this node has seen or voted in, but did not win, belongs to another node.
         guard hardState.votedFor == own || hardState == .initial else { return false }
-        if wrote { return !rules.elects(configuration) && !mayLackWhatItSent && !othersMayElect }
-        return isBootstrapNode && !isUnsettled && (!configuration.isKnown || configuration.voters == [own])
+        if wasMaster { return !rules.allowsElections(configuration) && !mayHaveLostSentWrites && !othersMayElect }
+        return isBootstrapNode && !hasInDoubtWrites && (!configuration.isKnown || configuration.voters == [own])
     }
 }

@@ -5,7 +5,7 @@ package enum InDoubtWrites: Equatable, Sendable {
     /// The cluster has the writes, or there are none: the database starts unchanged.
     case kept
     /// The cluster does not have the writes: the database rolls them back at startup.
-    case takenBack
+    case rolledBack
     /// The node's log still has the writes, but it is unknown whether a quorum does: the database does not start yet.
     case undecided
 
@@ -18,8 +18,8 @@ package enum InDoubtWrites: Equatable, Sendable {
             self = .kept
             return
         }
-        guard history.holds(unsettled) else {
-            self = .takenBack
+        guard history.contains(unsettled) else {
+            self = .rolledBack
             return
         }
         let isCommitted = if case .upTo(let position) = commitment { unsettled <= position } else { true }

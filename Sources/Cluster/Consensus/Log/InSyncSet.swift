@@ -5,20 +5,20 @@ package struct InSyncRecord: Hashable, Sendable {
     /// The epoch of the leader that created the record.
     package let epoch: Epoch
     /// The leader's sequence number for the record.
-    package let number: UInt64
+    package let sequenceNumber: UInt64
     /// Sorted by ID.
     package let members: [NodeID]
 
     package init(epoch: Epoch, number: UInt64, members: [NodeID]) {
         self.epoch = epoch
-        self.number = number
+        self.sequenceNumber = number
         self.members = members.sorted()
     }
 
     /// Whether this record supersedes `other` on the witness's disk.
     package func isNewer(than other: InSyncRecord?) -> Bool {
         guard let other else { return true }
-        return (epoch, number) > (other.epoch, other.number)
+        return (epoch, sequenceNumber) > (other.epoch, other.sequenceNumber)
     }
 }
 
@@ -29,20 +29,20 @@ package struct InSyncRecord: Hashable, Sendable {
 package struct InSyncSet: Equatable, Sendable {
     package enum Action: Equatable, Sendable {
         /// Send the record to the witness, which responds once it is durable. Until then, resend it on each new link to the witness.
-        case record(InSyncRecord)
+        case storeOnWitness(InSyncRecord)
         /// Require all of these nodes to store each transaction from now on, using `QuorumTracker.configure`.
-        case count([NodeID])
+        case requireCopiesOn([NodeID])
     }
 
-    private let own: NodeID
+    private let ownID: NodeID
     private let epoch: Epoch
-    private let begun: Position
+    private let epochStart: Position
     private let configuration: Configuration
-    private var number: UInt64 = 0
+    private var lastRecordNumber: UInt64 = 0
     /// This leader's latest record on the witness, or nil if the witness has stored none yet.
     private var recorded: InSyncRecord?
     /// The record that is in flight to the witness.
-    package private(set) var pending: InSyncRecord?
+    package private(set) var pendingRecord: InSyncRecord?
     /// The witness was removed from the cluster, so the set no longer changes.
     private var isFrozen = false
 
@@ -52,17 +52,17 @@ package struct InSyncSet: Equatable, Sendable {
     ///   - begun: The epoch's first entry. If there is none, or the witness joined later, the end of the leader's log at the time when
     ///     commits began to require all data nodes.
     package init(own: NodeID, epoch: Epoch, begun: Position, configuration: Configuration) {
-        self.own = own
+        self.ownID = own
         self.epoch = epoch
-        self.begun = begun
+        self.epochStart = begun
         self.configuration = configuration
     }
 
     /// The nodes that must currently all store a transaction.
-    package var counted: [NodeID] { Set(recorded?.members ?? configuration.holders).union(pending?.members ?? []).sorted() }
+    package var requiredNodes: [NodeID] { Set(recorded?.members ?? configuration.dataVoters).union(pendingRecord?.members ?? []).sorted() }
 
     /// The minimum size of the set: every majority that excludes the witness must intersect it.
-    package var sizeMin: Int { max(1, configuration.holders.count - configuration.majority + 1) }
+    package var memberCountMin: Int { max(1, configuration.dataVoters.count - configuration.majoritySize + 1) }
 
     /// Proposes these data nodes, which include the leader and are keeping up with it, as the new set (Failover Rule 7).
     ///
@@ -70,54 +70,54 @@ package struct InSyncSet: Equatable, Sendable {
     /// member list. An earlier leader may have left a list without the witness, under which a node outside the set could be elected.
     ///
     /// - Parameter listHolders: The nodes that have stored the member list.
-    package mutating func foundInSync(_ nodes: Set<NodeID>, quorum: QuorumTracker, listHolders: Set<NodeID>) -> [Action] {
+    package mutating func proposeMembers(_ nodes: Set<NodeID>, quorum: QuorumTracker, listHolders: Set<NodeID>) -> [Action] {
         guard configuration.isMajority(listHolders) else { return [] }
-        let next = configuration.holders.filter { nodes.contains($0) && (recorded?.members.contains($0) ?? false || holdsAll($0, quorum)) }
-        guard !isFrozen, pending == nil, next != recorded?.members, next.contains(own), next.count >= sizeMin else { return [] }
-        number += 1
-        let record = InSyncRecord(epoch: epoch, number: number, members: next)
-        pending = record
-        return [.count(counted), .record(record)]
+        let next = configuration.dataVoters.filter { nodes.contains($0) && (recorded?.members.contains($0) ?? false || storesAllCommitted($0, quorum)) }
+        guard !isFrozen, pendingRecord == nil, next != recorded?.members, next.contains(ownID), next.count >= memberCountMin else { return [] }
+        lastRecordNumber += 1
+        let record = InSyncRecord(epoch: epoch, number: lastRecordNumber, members: next)
+        pendingRecord = record
+        return [.requireCopiesOn(requiredNodes), .storeOnWitness(record)]
     }
 
     /// The witness has stored the record durably.
     package mutating func recorded(_ record: InSyncRecord) -> [Action] {
-        guard record == pending, !isFrozen else { return [] }
+        guard record == pendingRecord, !isFrozen else { return [] }
         recorded = record
-        pending = nil
-        return [.count(counted)]
+        pendingRecord = nil
+        return [.requireCopiesOn(requiredNodes)]
     }
 
     /// The witness has a later record of this epoch, written by this leader before a restart. Resends the pending set with a higher number.
-    package mutating func outnumbered(by kept: InSyncRecord) -> [Action] {
-        guard let pending, kept.epoch == epoch, kept != pending, kept.number >= pending.number else { return [] }
-        number = kept.number + 1
-        let record = InSyncRecord(epoch: epoch, number: number, members: pending.members)
-        self.pending = record
-        return [.record(record)]
+    package mutating func renumberPendingRecord(by kept: InSyncRecord) -> [Action] {
+        guard let pendingRecord, kept.epoch == epoch, kept != pendingRecord, kept.sequenceNumber >= pendingRecord.sequenceNumber else { return [] }
+        lastRecordNumber = kept.sequenceNumber + 1
+        let record = InSyncRecord(epoch: epoch, number: lastRecordNumber, members: pendingRecord.members)
+        self.pendingRecord = record
+        return [.storeOnWitness(record)]
     }
 
     /// Freezes the set. Commits still require its nodes until `canBeDropped` is true.
-    package mutating func witnessLeft() { isFrozen = true }
+    package mutating func witnessRemoved() { isFrozen = true }
 
     /// Whether the configuration with the witness can no longer elect a leader. `holders` are the nodes that have stored the configuration
     /// without the witness, and therefore vote for no candidate with an older one.
     ///
     /// Once the whole set has the new list, no other node can win: the witness votes only for nodes in the set, and every majority without
     /// the witness includes one of them.
-    package func mayEnd(installedBy holders: Set<NodeID>) -> Bool {
-        isFrozen && (holders.isSuperset(of: counted) || !configuration.isMajority(Set(configuration.voters).subtracting(holders)))
+    package func canBeDropped(installedBy holders: Set<NodeID>) -> Bool {
+        isFrozen && (holders.isSuperset(of: requiredNodes) || !configuration.isMajority(Set(configuration.voters).subtracting(holders)))
     }
 
     /// A node joins the set only if it durably stores all committed entries. Any entry before `epochStart` may have been committed.
-    private func holdsAll(_ node: NodeID, _ quorum: QuorumTracker) -> Bool {
-        quorum.position(of: node) >= max(quorum.watermark, begun)
+    private func storesAllCommitted(_ node: NodeID, _ quorum: QuorumTracker) -> Bool {
+        quorum.position(of: node) >= max(quorum.watermark, epochStart)
     }
 }
 
 extension InSyncRecord {
     /// `epoch.number:id,id`
-    package var text: String { "\(epoch).\(number):" + members.map { "\($0)" }.joined(separator: ",") }
+    package var text: String { "\(epoch).\(sequenceNumber):" + members.map { "\($0)" }.joined(separator: ",") }
 
     package init?(text: String) {
         let parts = text.split(separator: ":")

@@ -6,15 +6,15 @@ package import ClusterModel
 package struct LogHistory: Hashable, Sendable {
     /// Consecutive transactions of one writer.
     package struct Run: Hashable, Sendable {
-        package let server: UInt32
-        package fileprivate(set) var last: UInt64
+        package let serverID: UInt32
+        package fileprivate(set) var lastSequence: UInt64
 
         package init(server: UInt32, last: UInt64) {
-            self.server = server
-            self.last = last
+            self.serverID = server
+            self.lastSequence = last
         }
 
-        package var end: Position { Position(GTID(domain: 0, server: server, sequence: last)) }
+        package var end: Position { Position(GTID(domain: 0, server: serverID, sequence: lastSequence)) }
     }
 
     package private(set) var runs: [Run] = []
@@ -28,7 +28,7 @@ package struct LogHistory: Hashable, Sendable {
 
     /// Returns nil if the runs cannot describe a log: sequence numbers must increase, and adjacent runs must have different writers.
     package init?(_ runs: [Run], isComplete: Bool) {
-        for (a, b) in zip(runs, runs.dropFirst()) where a.last >= b.last || a.server == b.server { return nil }
+        for (a, b) in zip(runs, runs.dropFirst()) where a.lastSequence >= b.lastSequence || a.serverID == b.serverID { return nil }
         self.runs = runs
         self.isComplete = isComplete
     }
@@ -39,36 +39,36 @@ package struct LogHistory: Hashable, Sendable {
     package init(state: [GTID]) {
         var runs: [Run] = []
         for gtid in state.filter({ $0.domain == 0 }).sorted(by: { $0.sequence < $1.sequence }) {
-            if runs.last?.server == gtid.server { runs.removeLast() }
-            runs.append(Run(server: gtid.server, last: gtid.sequence))
+            if runs.last?.serverID == gtid.serverID { runs.removeLast() }
+            runs.append(Run(server: gtid.serverID, last: gtid.sequence))
         }
         self = LogHistory(runs, isComplete: state.isEmpty) ?? LogHistory(runs.suffix(1), isComplete: false) ?? LogHistory(isComplete: false)
     }
 
     /// The last transaction of each run, in order. A binlog file's GTID list describes the preceding files in this form.
-    package var state: [GTID] { runs.compactMap(\.end.gtid) }
+    package var gtidState: [GTID] { runs.compactMap(\.end.gtid) }
 
     package var end: Position { runs.last?.end ?? .start }
 
     /// Whether the log contains this exact transaction, as far as is known. Every log contains the start position.
-    package func holds(_ position: Position) -> Bool {
+    package func contains(_ position: Position) -> Bool {
         guard let gtid = position.gtid else { return true }
-        guard let index = runs.firstIndex(where: { $0.last >= gtid.sequence }) else { return false }
-        return runs[index].server == gtid.server
+        guard let index = runs.firstIndex(where: { $0.lastSequence >= gtid.sequence }) else { return false }
+        return runs[index].serverID == gtid.serverID
     }
 
     /// Whether the log is certain to contain a different transaction with this sequence number.
     package func contradicts(_ position: Position) -> Bool {
-        guard let gtid = position.gtid, let index = runs.firstIndex(where: { $0.last >= gtid.sequence }) else { return false }
-        return runs[index].server != gtid.server && (index > 0 || isComplete)
+        guard let gtid = position.gtid, let index = runs.firstIndex(where: { $0.lastSequence >= gtid.sequence }) else { return false }
+        return runs[index].serverID != gtid.serverID && (index > 0 || isComplete)
     }
 
     package mutating func append(_ gtid: GTID) {
         precondition(gtid.sequence > end.sequence, "a log's sequence grows")
-        if runs.last?.server == gtid.server {
-            runs[runs.count - 1].last = gtid.sequence
+        if runs.last?.serverID == gtid.serverID {
+            runs[runs.count - 1].lastSequence = gtid.sequence
         } else {
-            runs.append(Run(server: gtid.server, last: gtid.sequence))
+            runs.append(Run(server: gtid.serverID, last: gtid.sequence))
         }
         if runs.count > Self.runsMax {
             runs.removeFirst(Self.runsMax / 2)
@@ -77,18 +77,18 @@ package struct LogHistory: Hashable, Sendable {
     }
 
     /// Returns this history extended by an open-ended run of the leader `server`. A leader has every transaction that it ever wrote.
-    package func led(by server: UInt32) -> LogHistory {
+    package func ledByWriter(by server: UInt32) -> LogHistory {
         var led = self
         led.append(GTID(domain: 0, server: server, sequence: .max))
         return led
     }
 
     /// Truncates the history after `position`, which must be an entry of the log.
-    package mutating func cut(to position: Position) {
-        while let last = runs.last, last.last > position.sequence {
+    package mutating func truncate(to position: Position) {
+        while let last = runs.last, last.lastSequence > position.sequence {
             runs.removeLast()
-            guard last.server == position.gtid?.server else { continue }
-            runs.append(Run(server: last.server, last: position.sequence))
+            guard last.serverID == position.gtid?.serverID else { continue }
+            runs.append(Run(server: last.serverID, last: position.sequence))
         }
     }
 
@@ -96,9 +96,9 @@ package struct LogHistory: Hashable, Sendable {
     /// known; the follower must then be rebuilt from a snapshot.
     package func resumePoint(for follower: LogHistory) -> Position? {
         for run in follower.runs.reversed() {
-            guard let own = runs.last(where: { $0.server == run.server }) else { continue }
+            guard let own = runs.last(where: { $0.serverID == run.serverID }) else { continue }
             // Both logs have the same transactions of this writer up to the lower of the two sequence numbers.
-            return Run(server: run.server, last: min(run.last, own.last)).end
+            return Run(server: run.serverID, last: min(run.lastSequence, own.lastSequence)).end
         }
         // Failover Rule 8: a log with nothing in common is rebuilt, never patched.
         return isComplete && follower.isComplete ? .start : nil

@@ -24,7 +24,7 @@ package struct Member: Hashable, Sendable {
         self.kind = kind
     }
 
-    package func becoming(_ kind: Kind) -> Member { Member(id: id, uuid: uuid, address: address, kind: kind) }
+    package func withKind(_ kind: Kind) -> Member { Member(id: id, uuid: uuid, address: address, kind: kind) }
 }
 
 /// Orders configurations, first by the epoch of the leader that created them, then by version.
@@ -52,13 +52,13 @@ package struct Configuration: Hashable, Sendable {
     /// The voting members, including a witness, sorted by ID.
     package let voters: [NodeID]
     /// The voters that also store the log. Only their copies count toward a commit.
-    package let holders: [NodeID]
+    package let dataVoters: [NodeID]
 
     package init(stamp: ConfigurationStamp, members: [Member]) {
         self.stamp = stamp
         self.members = members.sorted { $0.id < $1.id }
         voters = self.members.filter { $0.kind != .learner }.map(\.id)
-        holders = self.members.filter { $0.kind == .voter }.map(\.id)
+        dataVoters = self.members.filter { $0.kind == .voter }.map(\.id)
     }
 
     /// The configuration of a node that does not know its cluster yet. Such a node neither campaigns nor votes.
@@ -67,10 +67,10 @@ package struct Configuration: Hashable, Sendable {
     /// A cluster has at most one witness, because two could outvote all nodes that store the log.
     package var witness: NodeID? { members.first { $0.kind == .witness }?.id }
     package var isKnown: Bool { !members.isEmpty }
-    package var majority: Int { voters.count / 2 + 1 }
+    package var majoritySize: Int { voters.count / 2 + 1 }
 
     package func member(_ id: NodeID) -> Member? { members.first { $0.id == id } }
-    package func isMajority(_ nodes: Set<NodeID>) -> Bool { voters.count { nodes.contains($0) } >= majority && !voters.isEmpty }
+    package func isMajority(_ nodes: Set<NodeID>) -> Bool { voters.count { nodes.contains($0) } >= majoritySize && !voters.isEmpty }
 
     /// Returns the same members with the next version number, as issued by the leader of `epoch`.
     package func restamped(in epoch: Epoch) -> Configuration {
@@ -81,7 +81,7 @@ package struct Configuration: Hashable, Sendable {
     ///
     /// Failover Rule 6: every voting majority must include a node that stores the write. Otherwise acknowledged writes can be lost, which
     /// requires the operator's consent. A witness counts as a voter but stores nothing, so it never counts as a copy.
-    package func allowsFailover(copies: Int, mayLoseWrites: Bool) -> Bool { mayLoseWrites || copies + majority > voters.count }
+    package func allowsFailover(copies: Int, mayLoseWrites: Bool) -> Bool { mayLoseWrites || copies + majoritySize > voters.count }
 }
 
 extension ConfigurationStamp {

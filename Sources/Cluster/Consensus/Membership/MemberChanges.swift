@@ -13,29 +13,29 @@ package struct MemberChanges: Sendable {
         /// Persist the list on the master before any other action and before responding. If that fails, nothing has changed.
         case install(MemberList)
         /// Distribute the list to all members, and to the components of this node that count quorums.
-        case spread
+        case distributeList
         /// Before the change continues, require `copies` of these voters to store each write.
-        case count(voters: Set<NodeID>, copies: Int)
+        case requireCopies(voters: Set<NodeID>, copies: Int)
     }
 
     /// The master's view of the cluster, against which a change is checked.
-    package struct Facts: Sendable {
+    package struct ClusterView: Sendable {
         package let rules: ElectionRules
         package let quorum: QuorumTracker
         /// The durable end of the master's log.
         package let logEnd: Position
         /// The nodes that currently follow the master.
-        package let present: Set<NodeID>
+        package let connectedNodes: Set<NodeID>
 
         package init(rules: ElectionRules, quorum: QuorumTracker, logEnd: Position, present: Set<NodeID>) {
             self.rules = rules
             self.quorum = quorum
             self.logEnd = logEnd
-            self.present = present
+            self.connectedNodes = present
         }
     }
 
-    private let own: Member
+    private let ownMember: Member
     private let epoch: Epoch
     package private(set) var list: MemberList
     /// Sequences the changes in a cluster with automatic elections; nil in a cluster without them.
@@ -51,12 +51,12 @@ package struct MemberChanges: Sendable {
     ///   - own: This node's current identity and address. Its kind is taken from the list.
     ///   - marker: The epoch's first entry. Ignored in a cluster without elections.
     ///   - othersMayElect: The persisted value of the flag.
-    package static func begun(
+    package static func start(
         own: Member, epoch: Epoch, list: MemberList, rules: ElectionRules, marker: Position, othersMayElect: Bool = false
     ) -> (MemberChanges, [Action]) {
         let known = list.configuration.member(own.id)
         precondition(!list.configuration.isKnown || known?.uuid == own.uuid, "a master is in its member list, or bootstraps it")
-        let elects = rules.elects(list.configuration)
+        let elects = rules.allowsElections(list.configuration)
         if known != nil, elects || othersMayElect {
             // The master's address may have changed, too.
             let members = list.configuration.members.map {
@@ -72,116 +72,116 @@ package struct MemberChanges: Sendable {
         let now = Member(id: own.id, uuid: own.uuid, address: own.address, kind: known?.kind ?? .voter)
         var new = MemberChanges(own: now, epoch: epoch, list: list)
         if now == known { return (new, []) }
-        new.put(list.with(new.next(list.configuration.members.filter { $0.id != now.id } + [now])))
-        return (new, [.install(new.list), .spread])
+        new.adoptList(list.with(new.nextConfiguration(list.configuration.members.filter { $0.id != now.id } + [now])))
+        return (new, [.install(new.list), .distributeList])
     }
 
     private init(own: Member, epoch: Epoch, list: MemberList) {
-        self.own = own
+        self.ownMember = own
         self.epoch = epoch
         self.list = list
         othersMayElect = false
         installedBy = list.configuration.isKnown ? [own.id] : []
     }
 
-    private mutating func put(_ list: MemberList) {
+    private mutating func adoptList(_ list: MemberList) {
         self.list = list
-        installedBy = [own.id]
-        reconfiguration?.installed(by: own.id, list.configuration.stamp)
+        installedBy = [ownMember.id]
+        reconfiguration?.recordInstallation(by: ownMember.id, list.configuration.stamp)
     }
 
     private var configuration: Configuration { list.configuration }
 
-    private func next(_ members: [Member]) -> Configuration {
+    private func nextConfiguration(_ members: [Member]) -> Configuration {
         let old = configuration.stamp
         return Configuration(stamp: ConfigurationStamp(epoch: max(epoch, old.epoch), version: old.version + 1), members: members)
     }
 
     /// Switches to the reconfiguration protocol that automatic elections require.
     private mutating func beginReconfiguring(_ list: MemberList, marker: Position) -> [Action] {
-        let (new, _) = Reconfiguration.begun(own: own.id, epoch: epoch, marker: marker, configuration: list.configuration)
+        let (new, _) = Reconfiguration.start(own: ownMember.id, epoch: epoch, marker: marker, configuration: list.configuration)
         reconfiguration = new
-        put(list.with(new.configuration))
-        return [.install(self.list), .spread]
+        adoptList(list.with(new.configuration))
+        return [.install(self.list), .distributeList]
     }
 
     // MARK: Changing
 
     /// Applies the election settings, which may have changed. Call this before each membership change, and perform the returned actions.
-    package mutating func reviewed(_ facts: Facts) -> [Action] {
-        let elects = facts.rules.elects(configuration)
+    package mutating func reviewElectionRules(_ facts: ClusterView) -> [Action] {
+        let elects = facts.rules.allowsElections(configuration)
         if elects || installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
         if !elects, !othersMayElect { reconfiguration = nil }
         return elects && reconfiguration == nil ? beginReconfiguring(list, marker: facts.logEnd) : []
     }
 
     /// Returns the number of nodes that must store a write in a cluster without a witness.
-    package func copies(_ rules: ElectionRules) -> Int {
-        let holders = configuration.holders.count
-        let copies = rules.copies(holders)
+    package func requiredCopies(_ rules: ElectionRules) -> Int {
+        let holders = configuration.dataVoters.count
+        let copies = rules.requiredCopies(holders)
         // While other nodes may still hold an election, a majority must store each write, so that any winner has it.
         return othersMayElect ? max(copies, holders / 2 + 1) : copies
     }
 
     /// Admits a joining node and returns its member entry. Respond to the node only after performing the actions.
-    package mutating func admit(_ applicant: JoinRequest, _ facts: Facts) throws(MembershipRefusal) -> (Member, [Action]) {
-        let member = try list.admission(applicant, by: own)
+    package mutating func admit(_ applicant: JoinRequest, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
+        let member = try list.memberEntry(applicant, by: ownMember)
         guard configuration.member(member.id) != member else { return (member, []) }
-        if member.kind == .witness, configuration.witness == nil { try checkWitness() }
-        return (member, try change(to: configuration.members.filter { $0.id != member.id } + [member], list.removed, facts))
+        if member.kind == .witness, configuration.witness == nil { try checkWitnessMayJoin() }
+        return (member, try changeMembers(to: configuration.members.filter { $0.id != member.id } + [member], list.removedMembers, facts))
     }
 
     /// Whether an admitted node may be sent its ID now; otherwise it has to retry. Until a majority stores the list, a later master could
     /// assign the same ID to another new node.
     package func maySendID(to applicant: JoinRequest) -> Bool {
-        reconfiguration == nil || applicant.wanted != nil || configuration.isMajority(installedBy)
+        reconfiguration == nil || applicant.requestedID != nil || configuration.isMajority(installedBy)
     }
 
     /// Whether the current list is committed, so that every future leader has this list or a later one.
-    package var isSettled: Bool { reconfiguration == nil || configuration.isMajority(installedBy) }
+    package var isListCommitted: Bool { reconfiguration == nil || configuration.isMajority(installedBy) }
 
     /// A witness joins last, when the data nodes are voters and know of each other.
-    private func checkWitness() throws(MembershipRefusal) {
-        let holders = configuration.holders.count
+    private func checkWitnessMayJoin() throws(MembershipRefusal) {
+        let holders = configuration.dataVoters.count
         guard holders > 0, holders % 2 == 0 else { throw .witnessNeedsEven(holders: holders) }
         guard configuration.isMajority(installedBy) else { throw .notYet(.notInstalled) }
     }
 
     /// Removes a node permanently.
-    package mutating func remove(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> (Member, [Action]) {
-        guard id != own.id, let member = configuration.member(id) else { throw .unknownNode(id) }
+    package mutating func remove(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
+        guard id != ownMember.id, let member = configuration.member(id) else { throw .unknownNode(id) }
         // Without a reachable majority, no further write or membership change would be possible.
         if reconfiguration != nil, member.kind == .voter {
             let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
-            let here = facts.present.union([own.id])
+            let here = facts.connectedNodes.union([ownMember.id])
             guard rest.isMajority(here) else { throw .tooFewLeft(away: rest.voters.filter { !here.contains($0) }) }
         }
-        let gone = MemberList.Removed(uuid: member.uuid, id: id, address: member.address.description)
-        return (member, try change(to: configuration.members.filter { $0.id != id }, list.removed + [gone], facts))
+        let gone = MemberList.RemovedMember(uuid: member.uuid, id: id, address: member.address.description)
+        return (member, try changeMembers(to: configuration.members.filter { $0.id != id }, list.removedMembers + [gone], facts))
     }
 
     /// Promotes a learner that has caught up to voter. If this returns a `requireCopies` action, perform it and call this method again.
-    package mutating func promote(_ id: NodeID, _ facts: Facts) throws(MembershipRefusal) -> [Action] {
+    package mutating func promote(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
         guard let member = configuration.member(id), member.kind == .learner else { return [] }
-        let voters = Set(configuration.holders + [id])
-        let copies = facts.rules.copies(voters.count)
+        let voters = Set(configuration.dataVoters + [id])
+        let copies = facts.rules.requiredCopies(voters.count)
         // A new voter must have every acknowledged write, so first stop acknowledging writes that only the master stores.
-        if configuration.witness == nil, facts.quorum.copies < 2, copies > 1 { return [.count(voters: voters, copies: copies)] }
+        if configuration.witness == nil, facts.quorum.requiredCopies < 2, copies > 1 { return [.requireCopies(voters: voters, copies: copies)] }
         guard facts.quorum.position(of: id) >= facts.quorum.watermark else { throw .notYet(.learnerBehind(id)) }
-        return try change(to: configuration.members.map { $0.id == id ? $0.becoming(.voter) : $0 }, list.removed, facts)
+        return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
     }
 
-    private mutating func change(
-        to members: [Member], _ removed: [MemberList.Removed], _ facts: Facts
+    private mutating func changeMembers(
+        to members: [Member], _ removed: [MemberList.RemovedMember], _ facts: ClusterView
     ) throws(MembershipRefusal) -> [Action] {
-        let isForced = list.isForced && !installedBy.isSuperset(of: members.map(\.id))
+        let isForced = list.isFromForcedPromotion && !installedBy.isSuperset(of: members.map(\.id))
         guard var reconfiguration else {
-            let next = next(members)
-            if configuration.witness != nil, next.holders != configuration.holders { throw .notYet(.witnessCounts) }
+            let next = nextConfiguration(members)
+            if configuration.witness != nil, next.dataVoters != configuration.dataVoters { throw .notYet(.blockedByWitness) }
             let list = MemberList(next, removed: removed, isForced: isForced)
-            if facts.rules.elects(next) { return beginReconfiguring(list, marker: facts.logEnd) }
-            put(list)
-            return [.install(self.list), .spread]
+            if facts.rules.allowsElections(next) { return beginReconfiguring(list, marker: facts.logEnd) }
+            adoptList(list)
+            return [.install(self.list), .distributeList]
         }
         do throws(Reconfiguration.Refusal) {
             _ = try reconfiguration.propose(members, quorum: facts.quorum, logEnd: facts.logEnd)
@@ -189,9 +189,9 @@ package struct MemberChanges: Sendable {
             throw .notYet(error)
         }
         self.reconfiguration = reconfiguration
-        othersMayElect = !facts.rules.elects(reconfiguration.configuration)
-        put(MemberList(reconfiguration.configuration, removed: removed, isForced: isForced))
-        return [.install(list), .spread]
+        othersMayElect = !facts.rules.allowsElections(reconfiguration.configuration)
+        adoptList(MemberList(reconfiguration.configuration, removed: removed, isForced: isForced))
+        return [.install(list), .distributeList]
     }
 
     /// Clears `othersMayElect` when the removal of a witness has left no earlier list able to elect a leader. The caller must persist the
@@ -199,9 +199,9 @@ package struct MemberChanges: Sendable {
     package mutating func oldListsCannotElect() { othersMayElect = false }
 
     /// A node has stored the list with this stamp.
-    package mutating func installed(by id: NodeID, _ stamp: ConfigurationStamp) {
-        reconfiguration?.installed(by: id, stamp)
-        if stamp == configuration.stamp { installedBy.formUnion([id, own.id]) }
+    package mutating func recordInstallation(by id: NodeID, _ stamp: ConfigurationStamp) {
+        reconfiguration?.recordInstallation(by: id, stamp)
+        if stamp == configuration.stamp { installedBy.formUnion([id, ownMember.id]) }
         if installedBy.isSuperset(of: configuration.voters) { othersMayElect = false }
     }
 }

@@ -5,14 +5,14 @@ package struct JoinRequest: Hashable, Sendable {
     /// The UUID of its data directory, which identifies the node when it reconnects.
     package let uuid: String
     /// The ID that the node has or requests; nil accepts any ID.
-    package let wanted: NodeID?
+    package let requestedID: NodeID?
     /// The address at which other nodes and clients reach the node.
     package let address: String
     package let isWitness: Bool
 
     package init(uuid: String, wanted: NodeID?, address: String, isWitness: Bool) {
         self.uuid = uuid
-        self.wanted = wanted
+        self.requestedID = wanted
         self.address = address
         self.isWitness = isWitness
     }
@@ -52,26 +52,26 @@ extension MemberList {
     /// Returns the member entry for a joining node, with its existing ID, the ID that it requests, or the next free ID.
     ///
     /// - Parameter master: The admitting master, which must be in the list.
-    func admission(_ applicant: JoinRequest, by master: Member) throws(MembershipRefusal) -> Member {
-        precondition(holds(master), "a cluster is bootstrapped before it admits nodes")
+    func memberEntry(_ applicant: JoinRequest, by master: Member) throws(MembershipRefusal) -> Member {
+        precondition(contains(master), "a cluster is bootstrapped before it admits nodes")
         let uuid = applicant.uuid
         guard uuid != master.uuid else { throw .isMaster }
         guard Self.isValidField(uuid), Self.isValidField(applicant.address), let address = NodeAddress(applicant.address) else { throw .unwritable }
-        if let gone = removed.first(where: { $0.uuid == uuid }) { throw .removed(gone.id) }
+        if let gone = removedMembers.first(where: { $0.uuid == uuid }) { throw .removed(gone.id) }
         if let known = configuration.members.first(where: { $0.uuid == uuid }) {
-            if let wanted = applicant.wanted, wanted != known.id { throw .hasOtherID(known.id) }
+            if let wanted = applicant.requestedID, wanted != known.id { throw .hasOtherID(known.id) }
             guard (known.kind == .witness) == applicant.isWitness else { throw .otherKind(known.id) }
             return Member(id: known.id, uuid: uuid, address: address, kind: known.kind)
         }
         if applicant.isWitness, let other = configuration.witness.flatMap(configuration.member) {
             throw .secondWitness(other.id, at: other.address.description)
         }
-        let id = try freeID(applicant.wanted)
+        let id = try allocateID(applicant.requestedID)
         return Member(id: id, uuid: uuid, address: address, kind: applicant.isWitness ? .witness : .learner)
     }
 
-    private func freeID(_ wanted: NodeID?) throws(MembershipRefusal) -> NodeID {
-        let taken = configuration.members.map { ($0.id, $0.address.description) } + removed.map { ($0.id, $0.address) }
+    private func allocateID(_ wanted: NodeID?) throws(MembershipRefusal) -> NodeID {
+        let taken = configuration.members.map { ($0.id, $0.address.description) } + removedMembers.map { ($0.id, $0.address) }
         if let wanted, wanted > .max { throw .noSuchID(wanted) }
         if let wanted, let (_, other) = taken.first(where: { $0.0 == wanted }) { throw .idTaken(wanted, by: other) }
         let next = NodeID(rawValue: (taken.map(\.0.rawValue).max() ?? 0) + 1).flatMap { $0 <= .max ? $0 : nil }

@@ -3,7 +3,7 @@ package import ClusterModel
 /// The current and removed members of the cluster. Each node stores the list on disk, and only the master changes it.
 package struct MemberList: Hashable, Sendable {
     /// A node that cannot rejoin. Its ID is never reused.
-    package struct Removed: Hashable, Sendable {
+    package struct RemovedMember: Hashable, Sendable {
         package let uuid: String
         package let id: NodeID
         package let address: String
@@ -16,28 +16,28 @@ package struct MemberList: Hashable, Sendable {
     }
 
     package let configuration: Configuration
-    package let removed: [Removed]
+    package let removedMembers: [RemovedMember]
     /// A forced promotion excluded some members, which may have a master of their own. Stays set until all members have the list.
-    package let isForced: Bool
+    package let isFromForcedPromotion: Bool
 
-    package init(_ configuration: Configuration, removed: [Removed] = [], isForced: Bool = false) {
+    package init(_ configuration: Configuration, removed: [RemovedMember] = [], isForced: Bool = false) {
         self.configuration = configuration
-        self.removed = removed
-        self.isForced = isForced
+        self.removedMembers = removed
+        self.isFromForcedPromotion = isForced
     }
 
     /// The list of a node that does not know its cluster yet.
     package static let unknown = MemberList(.unknown)
 
     package func with(_ configuration: Configuration, isForced: Bool? = nil) -> MemberList {
-        MemberList(configuration, removed: removed, isForced: isForced ?? self.isForced)
+        MemberList(configuration, removed: removedMembers, isForced: isForced ?? self.isFromForcedPromotion)
     }
 
     /// Whether the list contains this exact node, with the same ID and the same data directory UUID.
-    package func holds(_ member: Member) -> Bool { configuration.member(member.id)?.uuid == member.uuid }
+    package func contains(_ member: Member) -> Bool { configuration.member(member.id)?.uuid == member.uuid }
 
     /// Rejects a peer that claims this node's own ID, a member's ID with another UUID, or an ID that a known list does not contain.
-    package func hears(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
+    package func acceptsPeer(_ id: NodeID, uuid: String, own: NodeID) -> Bool {
         id != own && configuration.member(id).map { $0.uuid == uuid } ?? !configuration.isKnown
     }
 }
@@ -83,7 +83,7 @@ package enum MemberListError: Error, Equatable, Sendable {
 
 extension MemberList {
     /// The list's first internal inconsistency, or nil if there is none.
-    package var fault: MemberListError? {
+    package var validationError: MemberListError? {
         let members = configuration.members
         for (index, member) in members.enumerated() {
             guard member.id <= .max else { return .noID(member.uuid) }
@@ -91,22 +91,22 @@ extension MemberList {
                 if other.id == member.id { return .duplicateID(member.id) }
                 if other.uuid == member.uuid { return .duplicateUUID(other.id, member.id) }
             }
-            if removed.contains(where: { $0.id == member.id || $0.uuid == member.uuid }) { return .removedAndMember(member.id) }
+            if removedMembers.contains(where: { $0.id == member.id || $0.uuid == member.uuid }) { return .removedAndMember(member.id) }
         }
         let witnesses = members.filter { $0.kind == .witness }
         if witnesses.count > 1 { return .twoWitnesses(witnesses[0].id, witnesses[1].id) }
-        return configuration.isKnown && configuration.holders.isEmpty ? .noVoter : nil
+        return configuration.isKnown && configuration.dataVoters.isEmpty ? .noVoter : nil
     }
 
     /// Returns the reason that the list is invalid for this node, or nil if it is valid.
-    package func fault(for own: NodeIdentity) -> MemberListError? {
-        if let fault { return fault }
+    package func validationError(for own: NodeIdentity) -> MemberListError? {
+        if let validationError { return validationError }
         guard configuration.isKnown else { return nil }
         if let id = own.id, let other = configuration.member(id), other.uuid != own.uuid {
             return .ownIDOfAnother(id, uuid: other.uuid, address: other.address.description)
         }
         guard let listed = configuration.members.first(where: { $0.uuid == own.uuid }) else {
-            return removed.contains { $0.uuid == own.uuid } ? nil : .ownMissing
+            return removedMembers.contains { $0.uuid == own.uuid } ? nil : .ownMissing
         }
         guard listed.id == own.id else { return .ownUnderOtherID(listed.id, own: own.id) }
         let listedAsWitness = listed.kind == .witness

@@ -24,43 +24,43 @@ package struct Reconfiguration: Sendable {
         /// The learner would become a voter before it has all committed entries.
         case learnerBehind(NodeID)
         /// The voting data nodes cannot change while the cluster has a witness.
-        case witnessCounts
+        case blockedByWitness
         /// A witness may only be added to an even number of voters.
-        case witnessNeedsEven
+        case witnessNeedsEvenVoters
     }
 
-    private let own: NodeID
+    private let ownID: NodeID
     package private(set) var configuration: Configuration
     /// The end of the leader's log when `configuration` took effect.
-    private var logEnd: Position
+    private var logEndAtChange: Position
     /// The nodes that are known to have stored `configuration`.
-    package private(set) var holders: Set<NodeID> = []
+    package private(set) var installedBy: Set<NodeID> = []
 
     /// Starts a new leader's epoch by reissuing the same members under a new `ConfigurationStamp`.
     ///
     /// - Parameter marker: The epoch's first entry, which is currently the last entry of the log.
-    package static func begun(own: NodeID, epoch: Epoch, marker: Position, configuration: Configuration) -> (Reconfiguration, [Action]) {
+    package static func start(own: NodeID, epoch: Epoch, marker: Position, configuration: Configuration) -> (Reconfiguration, [Action]) {
         var new = Reconfiguration(own: own, configuration: configuration, logEnd: marker)
-        let actions = new.begin(configuration.restamped(in: epoch), logEnd: marker)
+        let actions = new.adoptConfiguration(configuration.restamped(in: epoch), logEnd: marker)
         return (new, actions)
     }
 
     private init(own: NodeID, configuration: Configuration, logEnd: Position) {
-        self.own = own
+        self.ownID = own
         self.configuration = configuration
-        self.logEnd = logEnd
+        self.logEndAtChange = logEnd
     }
 
     /// A node, possibly this one, has stored the configuration with this stamp in this leader's epoch.
-    package mutating func installed(by node: NodeID, _ stamp: ConfigurationStamp) {
-        if stamp == configuration.stamp { holders.insert(node) }
+    package mutating func recordInstallation(by node: NodeID, _ stamp: ConfigurationStamp) {
+        if stamp == configuration.stamp { installedBy.insert(node) }
     }
 
-    package func refusal(_ quorum: QuorumTracker) -> Refusal? {
-        guard configuration.isMajority(holders) else { return .notInstalled }
+    package func reasonToWait(_ quorum: QuorumTracker) -> Refusal? {
+        guard configuration.isMajority(installedBy) else { return .notInstalled }
         guard quorum.hasCommittedEpoch else { return .epochNotCommitted }
         // Require a quorum of *this* configuration: the watermark may have advanced under the previous one.
-        return quorum.isHeld(logEnd) ? nil : .logNotCommitted
+        return quorum.isStoredByQuorum(logEndAtChange) ? nil : .logNotCommitted
     }
 
     /// Replaces the current members.
@@ -68,41 +68,41 @@ package struct Reconfiguration: Sendable {
     /// - Parameter logEnd: The current end of the leader's log.
     package mutating func propose(_ members: [Member], quorum: QuorumTracker, logEnd: Position) throws(Refusal) -> [Action] {
         // An address change affects no vote, and the node that moved may be needed for a majority to store the current list.
-        if !isMove(to: members), let refusal = refusal(quorum) { throw refusal }
+        if !isAddressChangeOnly(to: members), let refusal = reasonToWait(quorum) { throw refusal }
         let stamp = ConfigurationStamp(epoch: configuration.stamp.epoch, version: configuration.stamp.version + 1)
         let next = Configuration(stamp: stamp, members: members)
-        guard !next.holders.isEmpty else { throw .noVoterLeft }
+        guard !next.dataVoters.isEmpty else { throw .noVoterLeft }
         guard Set(next.voters).symmetricDifference(configuration.voters).count <= 1 else { throw .moreThanOneVoter }
-        try check(witnessOf: next, copies: quorum.copies)
-        for new in next.holders where !configuration.holders.contains(new) {
+        try validateChange(witnessOf: next, copies: quorum.requiredCopies)
+        for new in next.dataVoters where !configuration.dataVoters.contains(new) {
             guard quorum.position(of: new) >= quorum.watermark else { throw .learnerBehind(new) }
         }
-        return begin(next, logEnd: logEnd)
+        return adoptConfiguration(next, logEnd: logEnd)
     }
 
-    private func isMove(to members: [Member]) -> Bool {
+    private func isAddressChangeOnly(to members: [Member]) -> Bool {
         members.count == configuration.members.count
             && members.allSatisfy { new in configuration.member(new.id).map { $0.uuid == new.uuid && $0.kind == new.kind } ?? false }
     }
 
     /// A witness is added only after all data nodes vote, and removed only if failover is safe without it. While there is a witness, the
     /// voting data nodes cannot change.
-    private func check(witnessOf next: Configuration, copies: Int) throws(Refusal) {
+    private func validateChange(witnessOf next: Configuration, copies: Int) throws(Refusal) {
         switch (configuration.witness, next.witness) {
         case (nil, nil): return
         case (let old, let new) where old == new || old == nil || new == nil:
-            guard next.holders == configuration.holders else { throw .witnessCounts }
-            if old == nil, next.holders.count % 2 != 0 { throw .witnessNeedsEven }
+            guard next.dataVoters == configuration.dataVoters else { throw .blockedByWitness }
+            if old == nil, next.dataVoters.count % 2 != 0 { throw .witnessNeedsEvenVoters }
             // Without the witness, every majority must intersect the nodes that store the committed entries: the in-sync set.
             if new == nil, !next.allowsFailover(copies: copies, mayLoseWrites: false) { throw .logNotCommitted }
-        default: throw .witnessCounts
+        default: throw .blockedByWitness
         }
     }
 
-    private mutating func begin(_ next: Configuration, logEnd: Position) -> [Action] {
+    private mutating func adoptConfiguration(_ next: Configuration, logEnd: Position) -> [Action] {
         configuration = next
-        self.logEnd = logEnd
-        holders = []
+        self.logEndAtChange = logEnd
+        installedBy = []
         return [.install(next), .send(next)]
     }
 }

@@ -4,29 +4,29 @@ import MariaDBConnector
 
 /// Operations on the node's own accounts and tables. None of them is written to the binlog, because every node runs them for itself.
 @LoopActor package struct AccountAdmin {
-    private nonisolated static let outcomesTable = """
+    private nonisolated static let createOutcomesTableSQL = """
         CREATE TABLE IF NOT EXISTS ddbnode.outcomes (id VARCHAR(64) CHARACTER SET ascii COLLATE ascii_bin NOT NULL PRIMARY KEY, \
         gtid VARCHAR(42) CHARACTER SET ascii COLLATE ascii_bin NULL, at_ms BIGINT UNSIGNED NOT NULL, KEY (at_ms)) ENGINE=InnoDB
         """
-    package nonisolated static let tableDefinitions: [String] = EpochMarker.tableDefinition + [outcomesTable]
+    package nonisolated static let createTableStatements: [String] = EpochMarker.createTableStatements + [createOutcomesTableSQL]
 
     /// Lets every account insert only the columns `id` and `at_ms` of `ddbnode.outcomes`. Any INSERT grant on the whole table is revoked.
-    package nonisolated static let publicGrants: [String] = [
+    package nonisolated static let publicGrantStatements: [String] = [
         "GRANT INSERT ON ddbnode.outcomes TO PUBLIC", "REVOKE INSERT ON ddbnode.outcomes FROM PUBLIC",
         "GRANT INSERT (id, at_ms) ON ddbnode.outcomes TO PUBLIC",
     ]
 
-    private static let privileges: [String] = [
+    private static let databasePrivilegeNames: [String] = [
         "Select", "Insert", "Update", "Delete", "Create", "Drop", "Grant", "References", "Index", "Alter", "Create_tmp_table", "Lock_tables",
         "Create_view", "Show_view", "Create_routine", "Alter_routine", "Execute", "Event", "Trigger", "Delete_history",
     ]
 
     /// Roles granted to `ddbnode_accounts` with the admin option are left out: the server adds such a grant whenever a client creates a role.
-    private static let fingerprint = """
+    private static let fingerprintSQL = """
         SELECT MD5(CONCAT_WS('#', \
         (SELECT GROUP_CONCAT(User, '@', Host, '=', JSON_REMOVE(Priv, '$.password_last_changed') ORDER BY User, Host) \
         FROM mysql.global_priv WHERE User LIKE 'ddbnode\\_%'), \
-        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(privileges.map { "\($0)_priv" }.joined(separator: ", "))) ORDER BY Host, Db, User) \
+        (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(databasePrivilegeNames.map { "\($0)_priv" }.joined(separator: ", "))) ORDER BY Host, Db, User) \
         FROM mysql.db WHERE User LIKE 'ddbnode\\_%'), \
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Role, Admin_option) ORDER BY Host, User, Role) FROM mysql.roles_mapping \
         WHERE User LIKE 'ddbnode\\_%' AND NOT (User = 'ddbnode_accounts' AND Admin_option = 'Y')), \
@@ -37,21 +37,21 @@ import MariaDBConnector
     let control: ControlConnection
 
     /// - Parameter opensMemoryTables: pass true on a slave. The server would otherwise log a TRUNCATE on each MEMORY table's first use.
-    package func createOwnTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.Done<Void>) {
-        runUnlogged(Self.tableDefinitions + Self.publicGrants + (opensMemoryTables ? [MemoryTables.openEach] : []), done)
+    package func createNodeTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
+        runUnlogged(Self.createTableStatements + Self.publicGrantStatements + (opensMemoryTables ? [MemoryTables.openAllTablesSQL] : []), done)
     }
 
     /// Restores the accounts that the server was started with. If `replacing` is false, they are not dropped, so clients keep their privileges.
-    package func restore(of server: DatabaseServer, replacing: Bool, done: @escaping LocalDatabase.Done<Void>) {
-        runUnlogged(server.accountStatements(replacing: replacing) + Self.publicGrants, done)
+    package func restoreAccounts(of server: DatabaseServer, replacing: Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
+        runUnlogged(server.accountStatements(replacing: replacing) + Self.publicGrantStatements, done)
     }
 
     /// Reads a hash of the passwords, privileges, roles and locks of the node's accounts, and of all grants on its database.
-    package func readFingerprint(_ done: @escaping LocalDatabase.Done<String?>) { control.query(Self.fingerprint) { done($0.map(\.first)) } }
+    package func readFingerprint(_ done: @escaping LocalDatabase.ResultHandler<String?>) { control.query(Self.fingerprintSQL) { done($0.map(\.firstField)) } }
 
-    private func runUnlogged(_ statements: [String], _ done: @escaping LocalDatabase.Done<Void>) {
-        control.queries(["SET SESSION sql_log_bin=0"] + statements) { result in
-            control.queries(["SET SESSION sql_log_bin=1"]) { restored in done(result.flatMap { restored }) }
+    private func runUnlogged(_ statements: [String], _ done: @escaping LocalDatabase.ResultHandler<Void>) {
+        control.runInOrder(["SET SESSION sql_log_bin=0"] + statements) { result in
+            control.runInOrder(["SET SESSION sql_log_bin=1"]) { restored in done(result.flatMap { restored }) }
         }
     }
 }

@@ -9,14 +9,14 @@ import MariaDBConnector
         package let bytes: Int
     }
 
-    static let flushes: [String] = ["FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS"]
+    static let flushStatements: [String] = ["FLUSH LOCAL BINARY LOGS", "FLUSH LOCAL ENGINE LOGS"]
     /// The number of binlog events to examine. Crash recovery logs only a few, and the check runs right after it.
     private static let recoveryEventsMax = 500
 
     let control: ControlConnection
 
     /// Lists the files, oldest first.
-    package func files(_ done: @escaping LocalDatabase.Done<[File]>) {
+    package func listFiles(_ done: @escaping LocalDatabase.ResultHandler<[File]>) {
         control.query("SHOW BINARY LOGS") { result in
             done(
                 result.map { found in
@@ -29,7 +29,7 @@ import MariaDBConnector
     }
 
     /// Reads the position at which the file begins, from its second event (the GTID list). Calls `done` with nil if that fails.
-    package func start(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
+    package func readStartPosition(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
         control.query("SHOW BINLOG EVENTS IN '\(file.name)' LIMIT 2") { result in
             guard case .success(let found) = result, found.rows.count == 2, let list = found.rows[1].last ?? nil else { return done(nil) }
             let gtids = list.dropFirst().dropLast().split(separator: ",").compactMap { GTID($0.drop { $0 == " " }) }
@@ -37,30 +37,30 @@ import MariaDBConnector
         }
     }
 
-    package func purge(before file: File, done: @escaping LocalDatabase.Done<Void>) {
-        control.queries(["PURGE BINARY LOGS TO '\(file.name)'"], done: done)
+    package func purge(before file: File, done: @escaping LocalDatabase.ResultHandler<Void>) {
+        control.runInOrder(["PURGE BINARY LOGS TO '\(file.name)'"], done: done)
     }
 
     /// Makes all commits so far durable, although a slave's database does not sync each one.
-    package func flush(done: @escaping LocalDatabase.Done<Void>) { control.queries(Self.flushes, done: done) }
+    package func flush(done: @escaping LocalDatabase.ResultHandler<Void>) { control.runInOrder(Self.flushStatements, done: done) }
 
     /// Stops replication and replaces the binlog by an empty one that follows `position`.
-    package func reset(after position: Position, done: @escaping LocalDatabase.Done<Void>) {
+    package func reset(after position: Position, done: @escaping LocalDatabase.ResultHandler<Void>) {
         // Set the binlog state, because an empty state would mean that no transactions preceded the new binlog.
-        control.queries(["STOP SLAVE", "RESET MASTER"] + (position.gtid.map { ["SET GLOBAL gtid_binlog_state='\($0)'"] } ?? []), done: done)
+        control.runInOrder(["STOP SLAVE", "RESET MASTER"] + (position.gtid.map { ["SET GLOBAL gtid_binlog_state='\($0)'"] } ?? []), done: done)
     }
 
     /// Determines the source of the transactions that a slave's database logged under its own server ID.
     /// The result is true for writes that bypassed the node, and false for the DDL statements that crash recovery logs into the newest file.
-    package func endsWithForeignWrite(_ done: @escaping LocalDatabase.Done<Bool>) {
+    package func endsWithForeignWrite(_ done: @escaping LocalDatabase.ResultHandler<Bool>) {
         control.query("SHOW MASTER STATUS") { status in
             let file: String
-            do throws(DatabaseError) { file = try status.get().first ?? "" } catch { return done(.failure(error)) }
-            control.query("SHOW BINLOG EVENTS IN \(Quoting.text(file)) LIMIT \(Self.recoveryEventsMax)") { result in
+            do throws(DatabaseError) { file = try status.get().firstField ?? "" } catch { return done(.failure(error)) }
+            control.query("SHOW BINLOG EVENTS IN \(Quoting.stringLiteral(file)) LIMIT \(Self.recoveryEventsMax)") { result in
                 done(
                     result.map { events in
                         // The columns are file, position, type, server ID, end position and text.
-                        let own = events.rows.filter { $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.idleFirst }.map { $0[2] }
+                        let own = events.rows.filter { $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.firstNonMasterServerID }.map { $0[2] }
                         // If this file has no such transaction, the write happened before the server started, so crash recovery did not log it.
                         return own.contains("Table_map") || !own.contains("Gtid")
                     })

@@ -5,11 +5,11 @@ package import MariaDBServer
 
 /// Operations on the server's databases as a whole, for logical snapshots.
 @LoopActor package struct ContentsAdmin {
-    private static let system = "('mysql','information_schema','performance_schema','sys')"
-    private static let fingerprint = """
+    private static let systemSchemasSQL = "('mysql','information_schema','performance_schema','sys')"
+    private static let schemaFingerprintSQL = """
         SET STATEMENT group_concat_max_len=268435456 FOR SELECT MD5(GROUP_CONCAT(line ORDER BY line SEPARATOR '\\n')) AS mark FROM (\
         SELECT CONCAT_WS('/', 'database', schema_name) AS line FROM information_schema.schemata \
-        UNION ALL SELECT CONCAT_WS('/', table_schema, table_name, create_time) FROM information_schema.tables WHERE table_schema NOT IN \(system) \
+        UNION ALL SELECT CONCAT_WS('/', table_schema, table_name, create_time) FROM information_schema.tables WHERE table_schema NOT IN \(systemSchemasSQL) \
         UNION ALL SELECT CONCAT_WS('/', table_schema, table_name, MD5(view_definition)) FROM information_schema.views \
         UNION ALL SELECT CONCAT_WS('/', routine_schema, routine_name, routine_type, last_altered) FROM information_schema.routines \
         UNION ALL SELECT CONCAT_WS('/', trigger_schema, trigger_name, created) FROM information_schema.triggers \
@@ -19,16 +19,16 @@ package import MariaDBServer
     let control: ControlConnection
 
     /// Reads a hash of all schema objects, which changes when any of them is created, altered or dropped.
-    package func readSchemaFingerprint(_ done: @escaping LocalDatabase.Done<String>) {
-        control.query(Self.fingerprint) { done($0.map { $0.first ?? "" }) }
+    package func readSchemaFingerprint(_ done: @escaping LocalDatabase.ResultHandler<String>) {
+        control.query(Self.schemaFingerprintSQL) { done($0.map { $0.firstField ?? "" }) }
     }
 
     /// Lists the non-empty databases, except the system databases and the node's own.
-    package func userDatabases(_ done: @escaping LocalDatabase.Done<[String]>) {
+    package func listUserDatabases(_ done: @escaping LocalDatabase.ResultHandler<[String]>) {
         let sql = """
-            SELECT table_schema AS name FROM information_schema.tables WHERE table_schema NOT IN \(Self.system) \
-            UNION SELECT routine_schema FROM information_schema.routines WHERE routine_schema NOT IN \(Self.system) \
-            UNION SELECT event_schema FROM information_schema.events WHERE event_schema NOT IN \(Self.system)
+            SELECT table_schema AS name FROM information_schema.tables WHERE table_schema NOT IN \(Self.systemSchemasSQL) \
+            UNION SELECT routine_schema FROM information_schema.routines WHERE routine_schema NOT IN \(Self.systemSchemasSQL) \
+            UNION SELECT event_schema FROM information_schema.events WHERE event_schema NOT IN \(Self.systemSchemasSQL)
             """
         control.query(sql) { done($0.map { $0.rows.compactMap { $0.first ?? nil }.filter { $0 != "ddbnode" } }) }
     }
@@ -36,17 +36,17 @@ package import MariaDBServer
     /// Stops replication and drops every database except the system databases, without logging that.
     ///
     /// - Parameter isWanted: called just before the first DROP. If it returns false, nothing is dropped.
-    package func dropAll(if isWanted: @escaping @LoopActor () -> Bool, done: @escaping LocalDatabase.Done<Void>) {
-        let finish: LocalDatabase.Done<Void> = { result in
-            control.queries(["SET SESSION sql_log_bin=1, foreign_key_checks=1"]) { restored in done(result.flatMap { restored }) }
+    package func dropAllDatabases(if isWanted: @escaping @LoopActor () -> Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
+        let finish: LocalDatabase.ResultHandler<Void> = { result in
+            control.runInOrder(["SET SESSION sql_log_bin=1, foreign_key_checks=1"]) { restored in done(result.flatMap { restored }) }
         }
         // Trusting function creators is safe: the snapshot's source server accepted these functions, and their effects are logged as rows.
         let before = ["STOP SLAVE", "SET GLOBAL log_bin_trust_function_creators=1", "SET SESSION sql_log_bin=0, foreign_key_checks=0"]
-        control.queries(before) { result in
+        control.runInOrder(before) { result in
             guard case .success = result else { return finish(result) }
-            control.query("SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(Self.system)") { found in
+            control.query("SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(Self.systemSchemasSQL)") { found in
                 guard case .success(let names) = found, isWanted() else { return finish(found.map { _ in () }) }
-                control.queries(names.rows.compactMap { $0.first ?? nil }.map { "DROP DATABASE \(Quoting.name($0))" }, done: finish)
+                control.runInOrder(names.rows.compactMap { $0.first ?? nil }.map { "DROP DATABASE \(Quoting.identifier($0))" }, done: finish)
             }
         }
     }

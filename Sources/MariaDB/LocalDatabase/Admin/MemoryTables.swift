@@ -10,28 +10,28 @@ package import NodeLogging
 /// - The master rewrites the rows again when a slave's database has restarted. Until then, that slave skips missing rows
 ///   (`MemoryTableErrorSkipper`).
 @LoopActor package final class MemoryTables {
-    private static let againMs = 5000
+    private static let retryDelayMs = 5000
     /// A short delay lets one rewrite serve several nodes that restart at the same time.
-    private static let pauseMs = 200
+    private static let startDelayMs = 200
 
-    private static let found = """
+    private static let listTablesSQL = """
         SELECT CONCAT('`', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), '`') AS name FROM information_schema.TABLES t \
         WHERE ENGINE = 'MEMORY' AND TABLE_TYPE = 'BASE TABLE'
         """
 
     /// Opens every MEMORY table, skipping those that fail. The server logs a TRUNCATE when it first opens one.
-    static let openEach = """
+    static let openAllTablesSQL = """
         BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; \
-        FOR each_table IN (\(found)) DO EXECUTE IMMEDIATE CONCAT('DO (SELECT COUNT(*) FROM ', each_table.name, ' USE INDEX () WHERE 0)'); END FOR; END
+        FOR each_table IN (\(listTablesSQL)) DO EXECUTE IMMEDIATE CONCAT('DO (SELECT COUNT(*) FROM ', each_table.name, ' USE INDEX () WHERE 0)'); END FOR; END
         """
 
     /// Excludes tables with INSERT triggers, which would fire again for each rewritten row.
-    private static let writable = """
-        \(found) AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS g WHERE g.EVENT_OBJECT_SCHEMA = t.TABLE_SCHEMA \
+    private static let listRewritableTablesSQL = """
+        \(listTablesSQL) AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS g WHERE g.EVENT_OBJECT_SCHEMA = t.TABLE_SCHEMA \
         AND g.EVENT_OBJECT_TABLE = t.TABLE_NAME AND g.EVENT_MANIPULATION = 'INSERT')
         """
 
-    private static let copy = "ddbnode.memory_rows"
+    private static let temporaryTableName = "ddbnode.memory_rows"
 
     private let loop: EventLoop
     private let log: NodeLog
@@ -39,7 +39,7 @@ package import NodeLogging
     /// A dedicated connection, because the rewrite may have to wait for a table that a client has locked.
     package let connection: ControlConnection
     private var timer: TimerID?
-    private var isRunning = false
+    private var isRewriting = false
 
     package init(_ loop: EventLoop, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool) {
         (self.loop, self.log, connection) = (loop, log, ControlConnection(loop))
@@ -47,50 +47,50 @@ package import NodeLogging
     }
 
     /// On a master, replicates the contents of its MEMORY tables to all nodes.
-    package func spread() { spread(after: Self.pauseMs) }
+    package func scheduleRewrite() { scheduleRewrite(after: Self.startDelayMs) }
 
-    private func spread(after milliseconds: Int) {
+    private func scheduleRewrite(after milliseconds: Int) {
         loop.cancel(timer)
-        timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.begin() }
+        timer = loop.after(milliseconds: milliseconds) { [weak self] in self?.beginRewrite() }
     }
 
-    private func begin() {
+    private func beginRewrite() {
         guard isServingMaster() else { return }
-        guard !isRunning else { return spread(after: Self.againMs) }
-        isRunning = true
+        guard !isRewriting else { return scheduleRewrite(after: Self.retryDelayMs) }
+        isRewriting = true
         // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not rewritten.
-        connection.query(Self.openEach) { [weak self] _ in
-            self?.connection.query(Self.writable) { [weak self] result in
+        connection.query(Self.openAllTablesSQL) { [weak self] _ in
+            self?.connection.query(Self.listRewritableTablesSQL) { [weak self] result in
                 switch result {
-                case .success(let tables): self?.next(tables.rows.compactMap { $0.first ?? nil }[...])
-                case .failure(let error): self?.end("\(error)")
+                case .success(let tables): self?.rewriteTables(tables.rows.compactMap { $0.first ?? nil }[...])
+                case .failure(let error): self?.finishRewrite("\(error)")
                 }
             }
         }
     }
 
-    private func next(_ tables: ArraySlice<String>) {
-        guard let table = tables.first else { return end(nil) }
+    private func rewriteTables(_ tables: ArraySlice<String>) {
+        guard let table = tables.first else { return finishRewrite(nil) }
         // Row order and AUTO_INCREMENT values are preserved. The index hint fails on a view, which would run a client's functions with the
         // node's privileges.
         let statements = [
             "SET SESSION lock_wait_timeout=1, sql_mode='NO_AUTO_VALUE_ON_ZERO', check_constraint_checks=0", "LOCK TABLES \(table) WRITE",
-            "CREATE OR REPLACE TEMPORARY TABLE \(Self.copy) SELECT * FROM \(table) USE INDEX ()", "TRUNCATE TABLE \(table)",
-            "INSERT INTO \(table) SELECT * FROM \(Self.copy)",
+            "CREATE OR REPLACE TEMPORARY TABLE \(Self.temporaryTableName) SELECT * FROM \(table) USE INDEX ()", "TRUNCATE TABLE \(table)",
+            "INSERT INTO \(table) SELECT * FROM \(Self.temporaryTableName)",
         ]
-        connection.queries(statements) { [weak self] result in
+        connection.runInOrder(statements) { [weak self] result in
             guard let self else { return }
-            self.connection.query("DROP TEMPORARY TABLE IF EXISTS \(Self.copy)") { _ in }
+            self.connection.query("DROP TEMPORARY TABLE IF EXISTS \(Self.temporaryTableName)") { _ in }
             self.connection.query("UNLOCK TABLES") { [weak self] _ in
-                if case .failure(let error) = result { self?.end("\(table): \(error)") } else { self?.next(tables.dropFirst()) }
+                if case .failure(let error) = result { self?.finishRewrite("\(table): \(error)") } else { self?.rewriteTables(tables.dropFirst()) }
             }
         }
     }
 
-    private func end(_ problem: String?) {
-        isRunning = false
+    private func finishRewrite(_ problem: String?) {
+        isRewriting = false
         guard let problem, isServingMaster() else { return }
         log.warning("the rows of a MEMORY table can't be written to the log for the other nodes; trying again", ["why": problem])
-        spread(after: Self.againMs)
+        scheduleRewrite(after: Self.retryDelayMs)
     }
 }

@@ -21,17 +21,17 @@ import StatementGate
     /// Makes the server replicate from a loopback port.
     ///
     /// - Parameter position: replaces the server's own record of what it has applied, unless it is nil.
-    package func start(port: UInt16, user: String, password: String, position: Position?, done: @escaping LocalDatabase.Done<Void>) {
+    package func start(port: UInt16, user: String, password: String, position: Position?, done: @escaping LocalDatabase.ResultHandler<Void>) {
         let source = """
             CHANGE MASTER TO MASTER_HOST='127.0.0.1', MASTER_PORT=\(port), MASTER_USER='\(user)', MASTER_PASSWORD='\(password)', \
             MASTER_USE_GTID=slave_pos, MASTER_CONNECT_RETRY=1, MASTER_SSL=0, MASTER_SSL_VERIFY_SERVER_CERT=0, MASTER_HEARTBEAT_PERIOD=5
             """
         let repair = position.map { ["SET GLOBAL gtid_slave_pos='\($0.gtid?.description ?? "")'"] } ?? []
         // `init_slave` runs in the applier thread's session each time the thread starts.
-        control.queries(["STOP SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.forAppliers)'", "START SLAVE"], done: done)
+        control.runInOrder(["STOP SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.applierSetupSQL)'", "START SLAVE"], done: done)
     }
 
-    package func status(_ done: @escaping LocalDatabase.Done<Status>) {
+    package func readStatus(_ done: @escaping LocalDatabase.ResultHandler<Status>) {
         control.query("SHOW SLAVE STATUS") { result in
             done(
                 result.map { status in
@@ -44,42 +44,42 @@ import StatementGate
         }
     }
 
-    package func resume() { control.query("START SLAVE") { _ in } }
+    package func resumeThreads() { control.query("START SLAVE") { _ in } }
 
-    package func stopApplying(done: @escaping LocalDatabase.Done<Void>) { control.queries(["STOP SLAVE SQL_THREAD"], done: done) }
+    package func stopApplying(done: @escaping LocalDatabase.ResultHandler<Void>) { control.runInOrder(["STOP SLAVE SQL_THREAD"], done: done) }
 
-    package func skipOneTransaction(done: @escaping LocalDatabase.Done<Void>) {
-        control.queries(["STOP SLAVE", "SET GLOBAL sql_slave_skip_counter=1", "START SLAVE"], done: done)
+    package func skipOneTransaction(done: @escaping LocalDatabase.ResultHandler<Void>) {
+        control.runInOrder(["STOP SLAVE", "SET GLOBAL sql_slave_skip_counter=1", "START SLAVE"], done: done)
     }
 
-    package func setSkipsRowErrors(_ skips: Bool, done: @escaping LocalDatabase.Done<Void> = { _ in }) {
-        control.queries(["SET GLOBAL slave_exec_mode='\(skips ? "IDEMPOTENT" : "STRICT")'"], done: done)
+    package func setSkipsRowErrors(_ skips: Bool, done: @escaping LocalDatabase.ResultHandler<Void> = { _ in }) {
+        control.runInOrder(["SET GLOBAL slave_exec_mode='\(skips ? "IDEMPOTENT" : "STRICT")'"], done: done)
     }
 
     /// - Parameter table: the database and the table, joined by a dot and unquoted.
     package func isMemoryTable(_ table: String, done: @escaping @LoopActor (Bool) -> Void) {
         let sql = "SELECT COUNT(*) FROM information_schema.TABLES WHERE ENGINE = 'MEMORY' AND CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) = "
-        control.query(sql + SQLText.literal(Array(table.utf8))) { done((try? $0.get().first) == "1") }
+        control.query(sql + SQLText.hexLiteral(Array(table.utf8))) { done((try? $0.get().firstField) == "1") }
     }
 
     /// Durably records the position of a snapshot that has just been loaded into the server.
-    package func setPosition(_ gtid: GTID, done: @escaping LocalDatabase.Done<Void>) {
+    package func setPosition(_ gtid: GTID, done: @escaping LocalDatabase.ResultHandler<Void>) {
         // Set the binlog state first. After the unsynced commit of `gtid_slave_pos`, it would wait up to a second for the server's next flush.
         let statements = ["STOP SLAVE", "RESET MASTER", "SET GLOBAL gtid_binlog_state='\(gtid)'", "SET GLOBAL gtid_slave_pos='\(gtid)'"]
-        control.queries(statements + BinlogAdmin.flushes, done: done)
+        control.runInOrder(statements + BinlogAdmin.flushStatements, done: done)
     }
 
     /// Removes the replication configuration, and enables the durability settings that a master needs.
-    package func release(done: @escaping LocalDatabase.Done<Void>) {
-        let durability = RequiredSettings.durability(isMaster: true).map(\.statement)
-        control.queries(["STOP SLAVE", "RESET SLAVE ALL"] + durability + BinlogAdmin.flushes, done: done)
+    package func endReplication(done: @escaping LocalDatabase.ResultHandler<Void>) {
+        let durability = RequiredSettings.durabilitySettings(isMaster: true).map(\.setGlobalSQL)
+        control.runInOrder(["STOP SLAVE", "RESET SLAVE ALL"] + durability + BinlogAdmin.flushStatements, done: done)
     }
 
     /// Stops the replica's I/O thread if it is configured to log in to its source as `user`.
-    package func disconnect(ifUserIs user: String, done: @escaping LocalDatabase.Done<Void>) {
-        status { result in
+    package func disconnect(ifUserIs user: String, done: @escaping LocalDatabase.ResultHandler<Void>) {
+        readStatus { result in
             guard (try? result.get())?.sourceUser == user else { return done(result.map { _ in () }) }
-            control.queries(["STOP SLAVE IO_THREAD"], done: done)
+            control.runInOrder(["STOP SLAVE IO_THREAD"], done: done)
         }
     }
 }

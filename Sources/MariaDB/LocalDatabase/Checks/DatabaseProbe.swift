@@ -7,81 +7,81 @@ package import MariaDBConnector
 
 /// Periodically pings the database over a dedicated connection, and checks its free disk space.
 @LoopActor package final class DatabaseProbe {
-    private static let queue = DispatchQueue(label: "ddbnode.disk-room")
+    private static let diskCheckQueue = DispatchQueue(label: "ddbnode.disk-room")
 
     private let loop: EventLoop
     private let connection: ControlConnection
-    private let paths: [String]
-    private var fitness: DatabaseHealthCheck
+    private let watchedDirectories: [String]
+    private var healthCheck: DatabaseHealthCheck
     private var timer: TimerID?
     private var isUp = false
-    private var isAnswered = true
-    private var askedMs = 0
-    private var isLooking = false
+    private var isPingAnswered = true
+    private var pingSentMs = 0
+    private var isCheckingDisk = false
     /// The space on the fullest of the database's disks. Nil until the database has been up.
-    package private(set) var space: DiskSpace?
+    package private(set) var diskSpace: DiskSpace?
 
     /// Called after each check, every half second while the database is up.
-    package var looked: (@LoopActor () -> Void)?
+    package var onChecked: (@LoopActor () -> Void)?
 
     /// - Parameter paths: directories whose disks the database writes to; those that don't exist are left out.
     package init(_ loop: EventLoop, paths: [String], silentAfterMs: Int?) {
         self.loop = loop
-        self.paths = paths
+        self.watchedDirectories = paths
         connection = ControlConnection(loop)
-        fitness = DatabaseHealthCheck(silentAfterMs: silentAfterMs)
+        healthCheck = DatabaseHealthCheck(silentAfterMs: silentAfterMs)
     }
 
     package var silentAfterMs: Int? {
-        get { fitness.silentAfterMs }
-        set { fitness.silentAfterMs = newValue }
+        get { healthCheck.responseTimeoutMs }
+        set { healthCheck.responseTimeoutMs = newValue }
     }
 
     /// The problem of a running database, or nil if it is healthy or down.
-    package var trouble: DatabaseHealthCheck.Trouble? { isUp ? fitness.trouble : nil }
+    package var healthProblem: DatabaseHealthCheck.Trouble? { isUp ? healthCheck.currentProblem : nil }
 
-    package var silentMs: Int { isAnswered ? 0 : EventLoop.nowMs() - askedMs }
+    package var unansweredPingMs: Int { isPingAnswered ? 0 : EventLoop.nowMs() - pingSentMs }
 
     /// Sets the database to probe. Nil means that it is down.
-    package func use(_ target: DatabaseTarget?) {
+    package func setTarget(_ target: DatabaseTarget?) {
         isUp = target != nil
-        isAnswered = true
-        fitness = DatabaseHealthCheck(silentAfterMs: fitness.silentAfterMs)
-        connection.use(target)
+        isPingAnswered = true
+        healthCheck = DatabaseHealthCheck(silentAfterMs: healthCheck.responseTimeoutMs)
+        connection.setTarget(target)
         loop.cancel(timer)
-        if isUp { tickLater() }
+        if isUp { scheduleTick() }
     }
 
-    private func tickLater() { timer = loop.after(milliseconds: DatabaseHealthCheck.tickMs) { [weak self] in self?.tick() } }
+    private func scheduleTick() { timer = loop.after(milliseconds: DatabaseHealthCheck.tickMs) { [weak self] in self?.tick() } }
 
     private func tick() {
-        fitness.ticked(isAnswered: isAnswered, freeBytes: space?.freeBytes)
-        ask()
-        look()
-        looked?()
-        if isUp { tickLater() }
+        healthCheck.recordTick(isAnswered: isPingAnswered, freeBytes: diskSpace?.freeBytes)
+        sendPing()
+        checkDiskSpace()
+        onChecked?()
+        if isUp { scheduleTick() }
     }
 
-    private func ask() {
-        guard isUp, isAnswered else { return }
-        (isAnswered, askedMs) = (false, EventLoop.nowMs())
-        connection.query("DO 0") { [weak self] _ in self?.isAnswered = true }
+    private func sendPing() {
+        guard isUp, isPingAnswered else { return }
+        (isPingAnswered, pingSentMs) = (false, EventLoop.nowMs())
+        connection.query("DO 0") { [weak self] _ in self?.isPingAnswered = true }
     }
 
     /// Reads the free space off the loop, because a file system can block too.
-    private func look() {
-        guard !isLooking else { return }
-        isLooking = true
-        let paths = paths
-        loop.run(on: Self.queue) {
-            paths.compactMap(Self.space).min { $0.freeBytes < $1.freeBytes }
+    private func checkDiskSpace() {
+        guard !isCheckingDisk else { return }
+        isCheckingDisk = true
+        let paths = watchedDirectories
+        loop.run(on: Self.diskCheckQueue) {
+            paths.compactMap(Self.diskSpace).min { $0.freeBytes < $1.freeBytes }
         } done: { [weak self] space in
-            self?.isLooking = false
-            self?.space = space
+            self?.isCheckingDisk = false
+            self?.diskSpace = space
         }
     }
 
-    private nonisolated static func space(_ path: String) -> DiskSpace? {
+    private nonisolated static func diskSpace(_ path: String) -> DiskSpace? {
         var facts = statvfs()
         guard statvfs(path, &facts) == 0 else { return nil }
         return DiskSpace(freeBytes: UInt64(facts.f_bavail) * UInt64(facts.f_frsize), sizeBytes: UInt64(facts.f_blocks) * UInt64(facts.f_frsize))
@@ -91,16 +91,16 @@ package import MariaDBConnector
 extension DatabaseHealthCheck.Trouble {
     package var explanation: String {
         switch self {
-        case .silent(let ms): "the database has not answered for \(ms / 1000) s, although its process is running"
-        case .full(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); free up space on it"
+        case .unresponsive(let ms): "the database has not answered for \(ms / 1000) s, although its process is running"
+        case .diskFull(let bytes): "the disk of the database is full (\(bytes >> 10) KiB left); free up space on it"
         }
     }
 
     /// The state that a slave with this problem reports.
-    package var state: MemberState {
+    package var memberState: MemberState {
         switch self {
-        case .silent: .databaseSilent
-        case .full: .diskFull
+        case .unresponsive: .databaseSilent
+        case .diskFull: .diskFull
         }
     }
 }

@@ -9,21 +9,21 @@ import NodeLogging
 /// slave from applying the master's next transaction.
 package struct ForeignWrites {
     /// The sequence number of the last transaction under the slave's own server ID, at the first check after the database started.
-    private var known: UInt64?
-    package private(set) var found: GTID?
+    private var baselineSequence: UInt64?
+    package private(set) var detectedWrite: GTID?
 
     package init() {}
 
     /// - Parameter state: the database's `gtid_binlog_state`, which lists each writer's last transaction.
-    package mutating func looked(_ state: String, server: UInt32) {
+    package mutating func checkBinlogState(_ state: String, server: UInt32) {
         let logged = state.split(separator: ",").compactMap { GTID($0) }
         // IDs from `WriterID.idleFirst` up count too, because the database ran under one of them before the node joined the cluster.
-        let own = logged.filter { $0.server == server || $0.server >= WriterID.idleFirst }
+        let own = logged.filter { $0.serverID == server || $0.serverID >= WriterID.firstNonMasterServerID }
         let last = own.max { $0.sequence < $1.sequence }
         let sequence = last?.sequence ?? 0
         // Startup removes what crash recovery logged. So if the binlog still ends with a transaction of this server, a write bypassed the node.
         let endsLog = own.contains { write in !logged.contains { $0.domain == write.domain && $0.sequence > write.sequence } }
-        if endsLog || sequence > known ?? sequence { found = last }
-        known = known ?? sequence
+        if endsLog || sequence > baselineSequence ?? sequence { detectedWrite = last }
+        baselineSequence = baselineSequence ?? sequence
     }
 }

@@ -3,12 +3,12 @@ package struct ServerSupport {
     /// The series that the test suite runs on.
     static let testedSeries: [String] = ["10.11", "11.8"]
     /// These settings determine the format of the data files. A physical snapshot from a node with other values would not work.
-    private static let fileLayout = ["innodb_page_size", "innodb_data_file_path"]
-    private static let others = ["version", "lower_case_table_names", "sql_mode", "binlog_storage_engine", "innodb_log_archive"]
+    private static let fileLayoutVariables = ["innodb_page_size", "innodb_data_file_path"]
+    private static let otherCheckedVariables = ["version", "lower_case_table_names", "sql_mode", "binlog_storage_engine", "innodb_log_archive"]
 
     /// Returns rows of name and value. The server omits the variables that it does not have.
-    package static let query: String =
-        "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\((fileLayout + others).map { "'\($0)'" }.joined(separator: ",")))"
+    package static let variablesQuery: String =
+        "SHOW GLOBAL VARIABLES WHERE Variable_name IN (\((fileLayoutVariables + otherCheckedVariables).map { "'\($0)'" }.joined(separator: ",")))"
 
     private let variables: [String: String]
 
@@ -17,15 +17,15 @@ package struct ServerSupport {
     }
 
     private var version: String { variables["version"] ?? "" }
-    private var numbers: [Int] { version.split(separator: ".").prefix(2).compactMap { Int($0) } }
+    private var majorMinorVersion: [Int] { version.split(separator: ".").prefix(2).compactMap { Int($0) } }
 
     /// From MariaDB 11.0 on, SUPER no longer includes the finer administration privileges.
-    var superIncludesAdministration: Bool { numbers.lexicographicallyPrecedes([11]) }
+    var superIncludesAdministration: Bool { majorMinorVersion.lexicographicallyPrecedes([11]) }
 
-    package var refusal: String? {
+    package var unsupportedReason: String? {
         let supported = "use MariaDB \(Self.testedSeries.joined(separator: " or "))"
         guard version.contains("MariaDB") else { return "the database is not MariaDB (its version is \(version)); \(supported)" }
-        if numbers.lexicographicallyPrecedes([10, 11]) { return "MariaDB \(version) is too old: the node needs grants to PUBLIC; \(supported)" }
+        if majorMinorVersion.lexicographicallyPrecedes([10, 11]) { return "MariaDB \(version) is too old: the node needs grants to PUBLIC; \(supported)" }
         if let engine = variables["binlog_storage_engine"], !engine.isEmpty {
             return "the database keeps its binlog in \(engine), and the node needs binlog files; remove binlog_storage_engine from its options"
         }
@@ -33,15 +33,15 @@ package struct ServerSupport {
         return "the database archives its redo log, and mariadb-backup cannot copy it for a snapshot; set innodb_log_archive=OFF"
     }
 
-    package var warning: String? {
-        let series = numbers.map(String.init).joined(separator: ".")
+    package var untestedVersionWarning: String? {
+        let series = majorMinorVersion.map(String.init).joined(separator: ".")
         guard !Self.testedSeries.contains(series) else { return nil }
         return "ddbnode is not tested with MariaDB \(series); the tested series are \(Self.testedSeries.joined(separator: " and "))"
     }
 
     /// The settings that must be equal on all nodes. An external server receives only logical snapshots, so its file layout may differ.
-    package func layout(isPrivate: Bool) -> [String: String] {
-        var layout = variables.filter { $0.key == "lower_case_table_names" || isPrivate && Self.fileLayout.contains($0.key) }
+    package func settingsThatMustMatch(isPrivate: Bool) -> [String: String] {
+        var layout = variables.filter { $0.key == "lower_case_table_names" || isPrivate && Self.fileLayoutVariables.contains($0.key) }
         // The attributes after `autoextend` limit growth, and may differ.
         layout["innodb_data_file_path"] = layout["innodb_data_file_path"].map { path in
             path.firstRange(of: ":autoextend").map { String(path[..<$0.upperBound]) } ?? path

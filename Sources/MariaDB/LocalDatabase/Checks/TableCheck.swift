@@ -13,15 +13,15 @@ package import NodeLogging
         /// The quoted name, qualified with its database.
         let name: String
         /// MyISAM and Aria tables record that they were not closed, and CHECK TABLE acts on that.
-        let isCheckable: Bool
+        let needsCheckTable: Bool
     }
 
-    private static let recheckMs = 2000
-    private static let rescanMs = 10_000
+    private static let recheckIntervalMs = 2000
+    private static let rescanIntervalMs = 10_000
     private static let namesShownMax = 3
     /// Skips MEMORY tables, because opening one logs a TRUNCATE, and engines that may connect to other servers.
     /// A table whose engine is NULL has a damaged definition.
-    private static let tables = """
+    private static let listTablesSQL = """
         SELECT TABLE_SCHEMA, TABLE_NAME, ENGINE FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
         AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema', 'sys') \
         AND (ENGINE IS NULL OR ENGINE IN ('InnoDB', 'MyISAM', 'Aria', 'ARCHIVE') OR ENGINE = 'CSV' AND TABLE_SCHEMA <> 'mysql')
@@ -37,77 +37,77 @@ package import NodeLogging
     private var hasScanned = false
     private var isAfterCrash = false
     private var lastRunMs = 0
-    private var damaged: [(table: Table, error: UInt32)] = []
+    private var damagedTables: [(table: Table, error: UInt32)] = []
 
     package init(_ loop: EventLoop, log: NodeLog) { (connection, self.log) = (ControlConnection(loop), log) }
 
     /// A sentence for `health`; nil if every table is readable.
-    package var problem: String? {
+    package var healthProblem: String? {
         guard target != nil else { return nil }
         guard hasScanned else { return "This node is still checking that its tables are readable." }
-        guard !damaged.isEmpty else { return nil }
-        let names = damaged.prefix(Self.namesShownMax).map { "\($0.table.name) (error \($0.error))" }.joined(separator: ", ")
-        let more = damaged.count > Self.namesShownMax ? " and \(damaged.count - Self.namesShownMax) more" : ""
+        guard !damagedTables.isEmpty else { return nil }
+        let names = damagedTables.prefix(Self.namesShownMax).map { "\($0.table.name) (error \($0.error))" }.joined(separator: ", ")
+        let more = damagedTables.count > Self.namesShownMax ? " and \(damagedTables.count - Self.namesShownMax) more" : ""
         return "This node's database cannot read \(names)\(more): run .rebuild on it, after .switchover if it is the master, or REPAIR TABLE."
     }
 
     /// Sets the database to check, and requests a full scan. Nil means that the database is down.
-    package func use(_ new: DatabaseTarget?, afterCrash: Bool = false) {
+    package func setTarget(_ new: DatabaseTarget?, afterCrash: Bool = false) {
         generation += 1
         target = new
         // The short timeout skips a table that another session has locked.
-        target?.setup.append("SET SESSION lock_wait_timeout=1")
-        (isRunning, isScanDue, hasScanned, isAfterCrash, damaged) = (false, true, false, afterCrash, [])
-        connection.use(nil)
+        target?.setupStatements.append("SET SESSION lock_wait_timeout=1")
+        (isRunning, isScanDue, hasScanned, isAfterCrash, damagedTables) = (false, true, false, afterCrash, [])
+        connection.setTarget(nil)
     }
 
     /// Call this when a client's statement has failed on a damaged table.
-    package func damageReported() { (isScanDue, isAfterCrash) = (true, true) }
+    package func requestScanAfterDamage() { (isScanDue, isAfterCrash) = (true, true) }
 
     /// Starts a full scan, or a recheck of the damaged tables, if one is due.
-    package func tick() {
+    package func runDueChecks() {
         guard let target, !isRunning else { return }
         let idleMs = EventLoop.nowMs() - lastRunMs
-        let scans = isScanDue && (!hasScanned || idleMs >= (damaged.isEmpty ? 0 : Self.rescanMs))
-        guard scans || !isScanDue && !damaged.isEmpty && idleMs >= Self.recheckMs else { return }
+        let scans = isScanDue && (!hasScanned || idleMs >= (damagedTables.isEmpty ? 0 : Self.rescanIntervalMs))
+        guard scans || !isScanDue && !damagedTables.isEmpty && idleMs >= Self.recheckIntervalMs else { return }
         isRunning = true
-        connection.use(target)
-        guard scans else { return check(damaged.map(\.table)[...], found: []) }
+        connection.setTarget(target)
+        guard scans else { return check(damagedTables.map(\.table)[...], found: []) }
         isScanDue = false
-        query(Self.tables) { [self] result in
-            guard case .success(let list) = result else { return finish(nil) }
+        query(Self.listTablesSQL) { [self] result in
+            guard case .success(let list) = result else { return finishRun(nil) }
             let tables = list.rows.map { row in
-                Table(name: "\(Quoting.name(row[0] ?? "")).\(Quoting.name(row[1] ?? ""))", isCheckable: ["MyISAM", "Aria"].contains(row[2]))
+                Table(name: "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))", needsCheckTable: ["MyISAM", "Aria"].contains(row[2]))
             }
             check(tables[...], found: [])
         }
     }
 
     private func check(_ tables: ArraySlice<Table>, found: [(table: Table, error: UInt32)]) {
-        guard let table = tables.first else { return finish(found) }
+        guard let table = tables.first else { return finishRun(found) }
         let next: @LoopActor (UInt32?) -> Void = { [self] error in check(tables.dropFirst(), found: found + (error.map { [(table, $0)] } ?? [])) }
         // The index hint fails on a view, which would run a client's functions with the node's privileges.
         query("SELECT 1 FROM \(table.name) USE INDEX () LIMIT 1") { [self] result in
             if case .failure(let error) = result {
-                return error.lostConnection ? finish(nil) : next(error.isTableDamage ? error.number : nil)
+                return error.lostConnection ? finishRun(nil) : next(error.isTableDamage ? error.number : nil)
             }
-            guard table.isCheckable else { return next(nil) }
+            guard table.needsCheckTable else { return next(nil) }
             query("CHECK TABLE \(table.name) \(isAfterCrash ? "QUICK" : "FAST QUICK")") { result in
-                next((try? result.get())?.rows.last?.last == "Corrupt" ? DatabaseError.crashedTable : nil)
+                next((try? result.get())?.rows.last?.last == "Corrupt" ? DatabaseError.crashedTableCode : nil)
             }
         }
     }
 
     /// - Parameter found: the damaged tables, or nil if the run was interrupted. A full scan then follows.
-    private func finish(_ found: [(table: Table, error: UInt32)]?) {
+    private func finishRun(_ found: [(table: Table, error: UInt32)]?) {
         (isRunning, lastRunMs) = (false, EventLoop.nowMs())
-        connection.use(nil)
+        connection.setTarget(nil)
         guard let found else { return isScanDue = true }
-        let known = Set(damaged.map(\.table.name))
+        let known = Set(damagedTables.map(\.table.name))
         for entry in found.lazy.filter({ !known.contains($0.table.name) }).prefix(Self.namesShownMax) {
-            log.record("a table is unreadable", ["table": entry.table.name, "error_number": "\(entry.error)"], as: .error)
+            log.logAndAudit("a table is unreadable", ["table": entry.table.name, "error_number": "\(entry.error)"], as: .error)
         }
-        (damaged, hasScanned) = (found, true)
+        (damagedTables, hasScanned) = (found, true)
     }
 
     private func query(_ sql: String, _ done: @escaping @LoopActor (Result<SmallResult, DatabaseError>) -> Void) {

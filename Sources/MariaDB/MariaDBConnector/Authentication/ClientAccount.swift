@@ -5,18 +5,18 @@ enum ClientAccount {
     /// These plugins authenticate the node's process instead of the client.
     private static let pluginsThatTrustTheNode = ["unix_socket", "auth_socket", "gssapi", "named_pipe"]
 
-    static let notForClients = DatabaseError(
+    static let notForClientsError = DatabaseError(
         number: 1045, state: "28000",
         message: Array("this account is not for clients: it allows login without a password, or is reserved for the node".utf8))
 
-    private static let localOnly = DatabaseError(
+    private static let localOnlyError = DatabaseError(
         number: 1045, state: "28000",
         message: Array(
             "this account is for local clients only; a remote client needs a host like '10.0.0.%' (and a server without skip_name_resolve)"
                 .utf8))
 
     /// Rejects an empty name, which libmariadb replaces with the system user, and NUL bytes, at which libmariadb truncates.
-    static func isWritten(_ account: DatabaseAccount) -> Bool {
+    static func hasUsableCredentials(_ account: DatabaseAccount) -> Bool {
         !account.user.isEmpty && !account.user.utf8.contains(0) && !account.password.utf8.contains(0)
     }
 
@@ -27,36 +27,36 @@ enum ClientAccount {
         done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
     ) {
         var user: String?
-        connection.query("SELECT CURRENT_USER()") { if case .success(let found) = $0 { user = found.first } }
+        connection.query("SELECT CURRENT_USER()") { if case .success(let found) = $0 { user = found.firstField } }
         connection.query("SHOW CREATE USER") { result in
             switch result {
-            case .failure(let error) where error.number == mustSetPassword && isVerifiedByNode(connection.target.account):
-                connection.isExpired = true
+            case .failure(let error) where error.number == mustChangePasswordCode && isVerifiedByNode(connection.target.account):
+                connection.isPasswordExpired = true
                 // An account with an expired password may only change that password.
                 done(.success(question.map { _ in error }))
             case .failure(let error): done(.failure(error))
             case .success(let found):
-                guard let user, let definition = found.first else { return done(.failure(notForClients)) }
+                guard let user, let definition = found.firstField else { return done(.failure(notForClientsError)) }
                 // Return without recording a password hash, so that this connection is never shared with other clients.
-                if isNodesUser, trustsNodeProcess(definition) { return ask(question, connection, done) }
-                guard !isReserved(user), !trustsNodeProcess(definition) else { return done(.failure(notForClients)) }
+                if isNodesUser, trustsNodeProcess(definition) { return runPrivilegeCheck(question, connection, done) }
+                guard !isReserved(user), !trustsNodeProcess(definition) else { return done(.failure(notForClientsError)) }
                 // With skip_name_resolve, the server treats every client on its Unix socket as localhost.
-                if connection.target.account.host != nil, user.hasSuffix("@localhost") { return done(.failure(localOnly)) }
-                connection.isByPasswordAlone = isByPasswordAlone(definition)
+                if connection.target.account.clientHost != nil, user.hasSuffix("@localhost") { return done(.failure(localOnlyError)) }
+                connection.requiresOnlyPassword = requiresOnlyPassword(definition)
                 connection.recordPasswordHash(by: definition)
-                connection.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.relayed?.plugin)
-                ask(question, connection, done)
+                connection.verifiedCredential = NativePassword.publicKey(in: definition, plugin: connection.relayedExchange?.plugin)
+                runPrivilegeCheck(question, connection, done)
             }
         }
     }
 
     /// ER_MUST_CHANGE_PASSWORD. The server runs no other statement until the password is changed.
-    private static let mustSetPassword = 1820
+    private static let mustChangePasswordCode = 1820
 
     /// Whether the node has verified the client's password for an account that is not reserved.
     private static func isVerifiedByNode(_ account: DatabaseAccount) -> Bool { account.passwordHash != nil && !isReserved(account.user + "@") }
 
-    private static func ask(
+    private static func runPrivilegeCheck(
         _ question: String?, _ connection: MariaDBConnection, _ done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
     ) {
         guard let question else { return done(.success(nil)) }
@@ -69,7 +69,7 @@ enum ClientAccount {
     }
 
     /// `SHOW CREATE USER` prints other conditions after the quoted password hash: `REQUIRE …`, `WITH MAX_…`, `PASSWORD EXPIRE …`, `ACCOUNT LOCK`.
-    private static func isByPasswordAlone(_ definition: String) -> Bool { definition.hasSuffix("'") && !definition.contains("REQUIRE") }
+    private static func requiresOnlyPassword(_ definition: String) -> Bool { definition.hasSuffix("'") && !definition.contains("REQUIRE") }
 
     private static func isReserved(_ account: String) -> Bool { account.hasPrefix("root@") || account.hasPrefix("ddbnode_") }
 

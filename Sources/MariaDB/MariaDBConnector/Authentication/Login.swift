@@ -16,17 +16,17 @@ struct AuthenticatedSocket: Sendable {
 
 /// Performs one login with libmariadb's non-blocking API, in order to use its authentication plugins.
 /// The node then takes over the socket, because the rest of the protocol is faster without the library.
-final class Login: Watcher {
+final class Login: DescriptorWatcher {
     private let loop: EventLoop
     private let mysql: UnsafeMutablePointer<MYSQL>
-    private let strings: ConnectStrings
+    private let connectStrings: ConnectStrings
     private let port: UInt16
-    private let flags: UInt
+    private let clientFlags: UInt
     private let endpoint: DatabaseEndpoint
-    private let result = UnsafeMutablePointer<UnsafeMutablePointer<MYSQL>?>.allocate(capacity: 1)
+    private let connectResult = UnsafeMutablePointer<UnsafeMutablePointer<MYSQL>?>.allocate(capacity: 1)
     private var done: ((Result<AuthenticatedSocket, DatabaseError>) -> Void)?
     private var descriptor: Int32 = -1
-    private var watch: WatchID?
+    private var socketWatch: WatchID?
     private var isSuspended = false
 
     /// `target` must name a socket or a numeric address. `done` is called once, possibly before `start()` returns, unless `cancel()` comes
@@ -39,71 +39,71 @@ final class Login: Watcher {
         endpoint = target.endpoint
         switch target.endpoint {
         case .socket(let path):
-            strings = ConnectStrings(host: nil, target.account, socket: path)
+            connectStrings = ConnectStrings(host: nil, target.account, socket: path)
             port = 0
         case .tcp(let host, let port):
-            strings = ConnectStrings(host: host, target.account, socket: nil)
+            connectStrings = ConnectStrings(host: host, target.account, socket: nil)
             self.port = port
             _ = ddb_option_uint(mysql, MYSQL_OPT_PROTOCOL, UInt32(MYSQL_PROTOCOL_TCP.rawValue))
         }
         _ = ddb_option_nonblock(mysql)
         _ = ddb_option_string(mysql, MYSQL_SET_CHARSET_NAME, "utf8mb4")
-        _ = ddb_option_uint(mysql, MYSQL_OPT_LOCAL_INFILE, target.account.options.sendsFiles ? 1 : 0)
+        _ = ddb_option_uint(mysql, MYSQL_OPT_LOCAL_INFILE, target.account.options.allowsLocalInfile ? 1 : 0)
         _ = ddb_option_flag(mysql, MYSQL_OPT_RECONNECT, 0)
         _ = ddb_option_flag(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, 0)
-        flags =
-            UInt(CLIENT_MULTI_RESULTS) | (target.multiStatements ? UInt(CLIENT_MULTI_STATEMENTS) : 0)
+        clientFlags =
+            UInt(CLIENT_MULTI_RESULTS) | (target.allowsMultiStatements ? UInt(CLIENT_MULTI_STATEMENTS) : 0)
             | (target.account.options.countsFoundRows ? UInt(CLIENT_FOUND_ROWS) : 0)
         // Set as an option because libmariadb ignores this capability in the caller's flags.
-        mysql.pointee.options.client_flag |= StatementReply.neededCapability
+        mysql.pointee.options.client_flag |= StatementReply.deprecateEOFCapability
         if let header = target.proxyHeader { _ = header.withUnsafeBytes { ddb_option_proxy_header(mysql, $0.baseAddress, $0.count) } }
-        result.initialize(to: nil)
+        connectResult.initialize(to: nil)
     }
 
     deinit {
-        strings.free()
-        result.deallocate()
+        connectStrings.free()
+        connectResult.deallocate()
     }
 
     func start() {
-        if case .socket(let path) = endpoint, let problem = LocalSocket.problem(path) {
+        if case .socket(let path) = endpoint, let problem = LocalSocket.reachabilityError(path) {
             mysql_close(mysql)
             return finish(.failure(problem))
         }
-        step(mysql_real_connect_start(result, mysql, strings.host, strings.user, strings.password, nil, UInt32(port), strings.socket, flags))
+        handleConnectStatus(mysql_real_connect_start(connectResult, mysql, connectStrings.host, connectStrings.user, connectStrings.password, nil, UInt32(port), connectStrings.socket, clientFlags))
     }
 
-    func became(_ ready: Readiness) {
+    func handleReadiness(_ ready: Readiness) {
         guard done != nil else { return }
         var happened: Int32 = 0
         if !ready.isDisjoint(with: [.readable, .error, .hangUp]) { happened |= Int32(MYSQL_WAIT_READ) }
         if !ready.isDisjoint(with: [.writable, .error, .hangUp]) { happened |= Int32(MYSQL_WAIT_WRITE) }
         // libmariadb can close the socket and open another one at any step.
         unwatch()
-        step(mysql_real_connect_cont(result, mysql, happened))
+        handleConnectStatus(mysql_real_connect_cont(connectResult, mysql, happened))
     }
 
-    private func step(_ status: Int32) {
+    private func handleConnectStatus(_ status: Int32) {
         isSuspended = status != 0
-        guard isSuspended else { return finished() }
+        guard isSuspended else { return handleConnectResult() }
         descriptor = mysql_get_socket(mysql)
         // If the socket cannot be watched, the login never continues, and the caller's timeout ends it.
-        watch = try? loop.watch(descriptor, for: status & Int32(MYSQL_WAIT_WRITE) != 0 ? [.readable, .writable] : [.readable], self)
+        socketWatch = try? loop.watch(descriptor, for: status & Int32(MYSQL_WAIT_WRITE) != 0 ? [.readable, .writable] : [.readable], self)
     }
 
     private func unwatch() {
-        if let watch { loop.unwatch(watch, descriptor) }
-        watch = nil
+        if let socketWatch { loop.unwatch(socketWatch, descriptor) }
+        socketWatch = nil
         descriptor = -1
     }
 
-    private func finished() {
-        guard result.pointee != nil else {
+    private func handleConnectResult() {
+        guard connectResult.pointee != nil else {
             let error = DatabaseError(mysql)
             mysql_close(mysql)
             return finish(.failure(error))
         }
-        let login = takeOver()
+        let login = takeOverSocket()
         mysql_close(mysql)
         finish(login)
     }
@@ -116,9 +116,9 @@ final class Login: Watcher {
 
     /// Takes the socket from libmariadb and substitutes an unconnected one, so that the COM_QUIT from `mysql_close` does not end the
     /// session.
-    private func takeOver() -> Result<AuthenticatedSocket, DatabaseError> {
-        guard mysql.pointee.server_capabilities & StatementReply.neededCapability != 0 else { return .failure(.tooOld) }
-        guard mysql_get_ssl_cipher(mysql) == nil else { return .failure(.encrypted) }
+    private func takeOverSocket() -> Result<AuthenticatedSocket, DatabaseError> {
+        guard mysql.pointee.server_capabilities & StatementReply.deprecateEOFCapability != 0 else { return .failure(.serverTooOld) }
+        guard mysql_get_ssl_cipher(mysql) == nil else { return .failure(.tlsRequired) }
         let theirs = mysql_get_socket(mysql)
         let ours = fcntl(theirs, F_DUPFD_CLOEXEC, 3)
         let dead = socket(AF_UNIX, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)

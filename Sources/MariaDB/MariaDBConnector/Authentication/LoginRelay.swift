@@ -3,18 +3,18 @@ import MySQLProtocol
 
 /// A client that answers the server's authentication challenges itself, so that the node never sees its password.
 package protocol LoginRelay: AnyObject {
-    var attributes: [UInt8] { get }
+    var connectionAttributes: [UInt8] { get }
     /// The client's response to the current or previous salt that the node sent. Nil if the client did not use `mysql_native_password`.
-    var nativeAnswer: NativeAnswer? { get }
+    var nativePasswordResponse: NativePasswordResponse? { get }
     /// Whether the client connected over a Unix socket as the node's system user, so that the node's peer credentials apply to it too.
-    var isNodesUser: Bool { get }
+    var isNodeSystemUser: Bool { get }
     /// The event loop time at which the pending challenge was sent, or nil if no response is pending.
-    var askedMs: Int? { get }
+    var challengeSentMs: Int? { get }
     /// Forwards the server's challenge unchanged. `answer` is called once, with nil if the client has disconnected.
-    func ask(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void)
+    func forwardChallenge(_ question: [UInt8], answer: @escaping ([UInt8]?) -> Void)
 }
 
-package struct NativeAnswer {
+package struct NativePasswordResponse {
     /// The salts sent on this connection. When a client logs in again, its library decides which one to use.
     package let salts: [[UInt8]]
     package let answer: [UInt8]
@@ -24,7 +24,7 @@ package struct NativeAnswer {
     /// Returns the SHA-1 of the password if the response matches one of `hashes`.
     /// - Parameter hashes: the account's password hashes, as stored in its `CREATE USER` statement.
     package func passwordHash(by hashes: [[UInt8]]) -> [UInt8]? {
-        salts.lazy.flatMap { salt in hashes.lazy.compactMap { NativePassword.once(answer, salt: salt, hash: $0) } }.first
+        salts.lazy.flatMap { salt in hashes.lazy.compactMap { NativePassword.recoverPasswordSHA1(answer, salt: salt, hash: $0) } }.first
     }
 }
 
@@ -33,15 +33,15 @@ package enum NativePassword {
     package static let plugin = "mysql_native_password"
 
     /// Computes the response to a salt. `once` is the SHA-1 of the password.
-    static func answer(_ once: [UInt8], salt: [UInt8]) -> [UInt8] {
+    static func challengeResponse(_ once: [UInt8], salt: [UInt8]) -> [UInt8] {
         once.isEmpty ? [] : zip(once, Digests.sha1(salt + Digests.sha1(once))).map { $0 ^ $1 }
     }
 
     /// Recovers the SHA-1 of the password from a client's response and the server's stored hash. Returns nil if they do not match.
-    static func once(_ answer: [UInt8], salt: [UInt8], hash: [UInt8]) -> [UInt8]? {
+    static func recoverPasswordSHA1(_ answer: [UInt8], salt: [UInt8], hash: [UInt8]) -> [UInt8]? {
         guard answer.count == hash.count else { return nil }
         let once = zip(answer, Digests.sha1(salt + hash)).map { $0 ^ $1 }
-        return Digests.equal(Digests.sha1(once), hash) ? once : nil
+        return Digests.constantTimeEquals(Digests.sha1(once), hash) ? once : nil
     }
 
     /// The stored credential of an `ed25519` or `parsec` account, in the binary form that its client derives from the password.
@@ -59,7 +59,7 @@ package enum NativePassword {
     }
 
     /// Extracts the password hashes, each a `*` and 40 hexadecimal digits, from a `CREATE USER` statement.
-    package static func hashes(in definition: String) -> [[UInt8]] {
+    package static func storedHashes(in definition: String) -> [[UInt8]] {
         definition.split(separator: "*").dropFirst().compactMap { text in
             let digits = text.prefix(40).compactMap(\.hexDigitValue)
             guard digits.count == 40 else { return nil }
@@ -70,30 +70,30 @@ package enum NativePassword {
 
 extension DatabaseAccount {
     /// A copy for comparisons only. It holds the double SHA-1 that the database stores, which cannot be used to log in.
-    package var sealed: DatabaseAccount? {
+    package var comparisonCopy: DatabaseAccount? {
         passwordHash.map { with(passwordHash: Digests.sha1($0)) }
     }
 }
 
 /// The challenge and response of a relayed login. Together with the account's stored hash they suffice to log in again.
-struct RelayedAnswer {
+struct RelayedExchange {
     var plugin = ""
     var salt: [UInt8] = []
-    var answer: [UInt8] = []
+    var clientResponse: [UInt8] = []
 }
 
 extension MariaDBConnection {
     /// Recovers the password's SHA-1 from a relayed login and the account's `CREATE USER`, if possible, so that the pool can open more
     /// connections.
     func recordPasswordHash(by definition: String) {
-        guard let shown = relayed, shown.plugin == NativePassword.plugin else { return }
-        let hashes = NativePassword.hashes(in: definition)
-        let hash = shown.answer.isEmpty ? [] : hashes.lazy.compactMap { NativePassword.once(shown.answer, salt: shown.salt, hash: $0) }.first
+        guard let shown = relayedExchange, shown.plugin == NativePassword.plugin else { return }
+        let hashes = NativePassword.storedHashes(in: definition)
+        let hash = shown.clientResponse.isEmpty ? [] : hashes.lazy.compactMap { NativePassword.recoverPasswordSHA1(shown.clientResponse, salt: shown.salt, hash: $0) }.first
         guard let hash else { return }
         target.account = target.account.with(passwordHash: hash)
-        relayed = nil
+        relayedExchange = nil
     }
 
     /// Whether the pool is unable to open another connection like this one.
-    package var isIrreplaceable: Bool { relayed != nil || isExpired }
+    package var isIrreplaceable: Bool { relayedExchange != nil || isPasswordExpired }
 }

@@ -17,18 +17,18 @@ package enum BinlogReaderEnd: Sendable {
 /// libmariadb's replication API is unsuitable because it acknowledges events before the caller has seen them.
 package final class BinlogReader: ChannelHandler {
     /// ER_MASTER_FATAL_ERROR_READING_BINLOG, which MariaDB returns for a position that it cannot serve.
-    private static let positionError: UInt16 = 1236
+    private static let binlogReadErrorCode: UInt16 = 1236
     private static let heartbeatNanoseconds: UInt64 = 5_000_000_000
     /// Larger events are delivered in pieces if `onEventContinuation` is set.
-    private static let wholeBytesMax = 64 << 10
+    private static let unsplitEventBytesMax = 64 << 10
 
     private let loop: EventLoop
-    private let event: (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool
-    private let more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)?
+    private let onEvent: (UnsafeRawBufferPointer, _ wantsAck: Bool) -> Bool
+    private let onEventContinuation: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)?
     private var ended: ((BinlogReaderEnd) -> Void)?
     private var dump: BinlogDump
     private var packets = PacketReader(payloadBytesMax: BinlogDump.payloadBytesMax)
-    private var opening: ConnectAttempt?
+    private var connectAttempt: ConnectAttempt?
     private var channel: Channel?
     private var isPaused = false
     private var isDelivering = false
@@ -48,18 +48,18 @@ package final class BinlogReader: ChannelHandler {
         more: ((UnsafeRawBufferPointer, _ isLast: Bool) -> Bool)? = nil, ended: @escaping (BinlogReaderEnd) -> Void
     ) {
         self.loop = loop
-        self.more = more
-        self.event = event
+        self.onEventContinuation = more
+        self.onEvent = event
         self.ended = ended
         dump = BinlogDump(serverID: serverID, hostname: String(name.prefix(60)), semiSync: semiSync)
         var target = target
-        target.setup += BinlogDump.setupStatements(
+        target.setupStatements += BinlogDump.setupStatements(
             after: position.gtid.map { [$0] } ?? [], semiSync: semiSync, heartbeatNanoseconds: Self.heartbeatNanoseconds)
-        opening = MariaDBConnection.open(loop, target, for: self) { $0.opened($1) }
+        connectAttempt = MariaDBConnection.open(loop, target, for: self) { $0.handleConnectResult($1) }
     }
 
-    private func opened(_ result: Result<MariaDBConnection, DatabaseError>) {
-        opening = nil
+    private func handleConnectResult(_ result: Result<MariaDBConnection, DatabaseError>) {
+        connectAttempt = nil
         switch result {
         case .failure(let error): end(.lost(error.description))
         case .success(let connection):
@@ -70,10 +70,10 @@ package final class BinlogReader: ChannelHandler {
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
         packets.append(bytes)
-        deliver()
+        deliverBufferedEvents()
     }
 
-    private func deliver() {
+    private func deliverBufferedEvents() {
         guard !isDelivering else { return }
         isDelivering = true
         defer { isDelivering = false }
@@ -85,9 +85,9 @@ package final class BinlogReader: ChannelHandler {
     }
 
     private func processNextPacket() throws(PacketError) -> Bool {
-        guard let more else { return try packets.next { payload, _ in self.process(payload) } != nil }
-        let took: Void? = try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax) { piece in
-            if piece.isFirst { self.process(piece.bytes) } else if !more(piece.bytes, piece.isLast) { self.pause() }
+        guard let onEventContinuation else { return try packets.next { payload, _ in self.process(payload) } != nil }
+        let took: Void? = try packets.nextChunk(wholeBytesMax: Self.unsplitEventBytesMax) { piece in
+            if piece.isFirst { self.process(piece.bytes) } else if !onEventContinuation(piece.bytes, piece.isLast) { self.pause() }
         }
         return took != nil
     }
@@ -95,7 +95,7 @@ package final class BinlogReader: ChannelHandler {
     private func process(_ payload: UnsafeRawBufferPointer) {
         let action = dump.received(payload)
         if case .event(let range, let wantsAck) = action {
-            if !event(UnsafeRawBufferPointer(rebasing: payload[range]), wantsAck) { pause() }
+            if !onEvent(UnsafeRawBufferPointer(rebasing: payload[range]), wantsAck) { pause() }
         } else {
             perform(action)
         }
@@ -108,7 +108,7 @@ package final class BinlogReader: ChannelHandler {
         case .failed(let error):
             let message = "\(error.code) \(error.message)"
             // Other read failures use this code too. The two messages about a missing position both mention the GTID.
-            end(error.code == Self.positionError && error.message.contains("GTID") ? .positionGone(message) : .refused(message))
+            end(error.code == Self.binlogReadErrorCode && error.message.contains("GTID") ? .positionGone(message) : .refused(message))
         case .ended: end(.lost("the database ended the dump"))
         case .disconnect: end(.lost("the database sent a malformed binlog stream"))
         }
@@ -127,13 +127,13 @@ package final class BinlogReader: ChannelHandler {
     package func resume() {
         guard isPaused else { return }
         isPaused = false
-        deliver()
+        deliverBufferedEvents()
         if !isPaused, !isClosed { channel?.resumeReading() }
     }
 
     package func inputEnded() { end(.lost("the database closed the connection")) }
-    package func drained() {}
-    package func ended(_ end: ChannelEnd) { self.end(.lost("the connection to the database ended")) }
+    package func outputDrained() {}
+    package func channelClosed(_ end: ChannelCloseReason) { self.end(.lost("the connection to the database ended")) }
 
     private func end(_ how: BinlogReaderEnd) {
         let ended = self.ended
@@ -145,8 +145,8 @@ package final class BinlogReader: ChannelHandler {
     package func close() {
         isClosed = true
         ended = nil
-        opening?.cancel()
-        opening = nil
+        connectAttempt?.cancel()
+        connectAttempt = nil
         channel?.close()
         channel = nil
     }

@@ -5,7 +5,7 @@ package import MySQLProtocol
 /// Receives the packets of a relayed binlog dump.
 package protocol BinlogRelayOwner: AnyObject {
     /// Receives a piece of a packet's payload. Returns false to pause until `resume()`.
-    func relayed(_ piece: PayloadChunk) -> Bool
+    func receiveRelayedChunk(_ piece: PayloadChunk) -> Bool
     /// Called before each transaction. Returns false to hold the transaction back until `resume()`.
     func mayBegin(_ transaction: GTID) -> Bool
     /// Called when the dump ends. The error is nil if the database ended it.
@@ -14,22 +14,22 @@ package protocol BinlogRelayOwner: AnyObject {
 
 /// Relays a database's binlog to an external replica, using the replica's own dump request. Packets are forwarded unmodified.
 package final class BinlogRelay: ChannelHandler {
-    private static let wholeBytesMax = 64 << 10
+    private static let unsplitPacketBytesMax = 64 << 10
 
-    private let dump: [UInt8]
+    private let dumpCommand: [UInt8]
     private weak var owner: (any BinlogRelayOwner)?
     private var packets = PacketReader(payloadBytesMax: BinlogDump.payloadBytesMax)
-    private var opening: ConnectAttempt?
+    private var connectAttempt: ConnectAttempt?
     private var channel: Channel?
     private var isRegistered = false
     private var isPaused = false
     private var isDelivering = false
     /// The event that is held back until `resume()`.
-    private var held: [UInt8]?
+    private var heldEvent: [UInt8]?
     private var filter = DumpFilter()
-    private var isDropping = false
+    private var isDroppingEvent = false
     /// The annotation event with the text of the statement whose row events follow.
-    private var annotation: [UInt8]?
+    private var heldAnnotation: [UInt8]?
 
     /// - Parameters:
     ///   - target: uses the replica's own account, so the database checks its privileges.
@@ -38,11 +38,11 @@ package final class BinlogRelay: ChannelHandler {
         _ loop: EventLoop, _ target: DatabaseTarget, _ variables: ReplicaVariables, registration: [UInt8]?, dump: [UInt8],
         for owner: any BinlogRelayOwner
     ) {
-        (self.dump, self.owner) = (dump, owner)
+        (self.dumpCommand, self.owner) = (dump, owner)
         var target = target
-        target.setup += variables.statements
-        opening = MariaDBConnection.open(loop, target, for: self) { this, result in
-            this.opening = nil
+        target.setupStatements += variables.replayStatements
+        connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in
+            this.connectAttempt = nil
             switch result {
             case .failure(let error): this.end(error)
             case .success(let connection):
@@ -56,57 +56,57 @@ package final class BinlogRelay: ChannelHandler {
 
     package func received(_ bytes: UnsafeRawBufferPointer) {
         packets.append(bytes)
-        deliver()
+        deliverBufferedPackets()
     }
 
-    private func deliver() {
+    private func deliverBufferedPackets() {
         guard !isDelivering else { return }
         isDelivering = true
         defer { isDelivering = false }
         do throws(PacketError) {
-            while !isPaused, channel != nil, try packets.nextPiece(wholeBytesMax: Self.wholeBytesMax, { process($0) }) != nil {}
+            while !isPaused, channel != nil, try packets.nextChunk(wholeBytesMax: Self.unsplitPacketBytesMax, { process($0) }) != nil {}
         } catch {
-            end(.malformed)
+            end(.malformedReply)
         }
     }
 
     private func process(_ piece: PayloadChunk) {
-        guard isRegistered else { return registered(piece.bytes) }
-        if piece.isFirst, let next = DumpFilter.transaction(in: piece.bytes), !(owner?.mayBegin(next) ?? false) {
-            held = [UInt8](piece.bytes)
+        guard isRegistered else { return handleRegistrationReply(piece.bytes) }
+        if piece.isFirst, let next = DumpFilter.startingGTID(in: piece.bytes), !(owner?.mayBegin(next) ?? false) {
+            heldEvent = [UInt8](piece.bytes)
             return pause()
         }
         if piece.isFirst {
-            switch filter.judge(piece.bytes) {
-            case .send: isDropping = false
-            case .drop: (isDropping, annotation) = (true, nil)
+            switch filter.verdict(piece.bytes) {
+            case .send: isDroppingEvent = false
+            case .drop: (isDroppingEvent, heldAnnotation) = (true, nil)
             case .hold:
                 // Hold back the annotation event, which carries the statement's text. One that arrives in several pieces is forwarded at once.
-                isDropping = false
-                if piece.isLast { return annotation = [UInt8](piece.bytes) }
+                isDroppingEvent = false
+                if piece.isLast { return heldAnnotation = [UInt8](piece.bytes) }
             }
         }
-        if isDropping { return }
-        if let text = annotation {
-            annotation = nil
+        if isDroppingEvent { return }
+        if let text = heldAnnotation {
+            heldAnnotation = nil
             _ = forward(text)
         }
-        if !(owner?.relayed(piece) ?? false) { pause() }
+        if !(owner?.receiveRelayedChunk(piece) ?? false) { pause() }
     }
 
     /// Forwards a complete payload that was held back.
     private func forward(_ event: [UInt8]) -> Bool {
-        event.withUnsafeBytes { owner?.relayed(PayloadChunk(bytes: $0, packetBytes: $0.count, isFirst: true, isLast: true)) ?? false }
+        event.withUnsafeBytes { owner?.receiveRelayedChunk(PayloadChunk(bytes: $0, packetBytes: $0.count, isFirst: true, isLast: true)) ?? false }
     }
 
-    private func registered(_ payload: UnsafeRawBufferPointer) {
+    private func handleRegistrationReply(_ payload: UnsafeRawBufferPointer) {
         if let error = ERRPacket(payload: payload) { return end(DatabaseError(error)) }
         beginDump()
     }
 
     private func beginDump() {
         isRegistered = true
-        channel?.write(PacketWriter.framed(dump, sequence: 0))
+        channel?.write(PacketWriter.framed(dumpCommand, sequence: 0))
     }
 
     private func pause() {
@@ -117,17 +117,17 @@ package final class BinlogRelay: ChannelHandler {
     package func resume() {
         guard isPaused else { return }
         isPaused = false
-        if let event = held {
-            held = nil
+        if let event = heldEvent {
+            heldEvent = nil
             guard forward(event) else { return pause() }
         }
-        deliver()
+        deliverBufferedPackets()
         if !isPaused { channel?.resumeReading() }
     }
 
-    package func drained() {}
+    package func outputDrained() {}
     package func inputEnded() { end(nil) }
-    package func ended(_ end: ChannelEnd) { if channel != nil { self.end(nil) } }
+    package func channelClosed(_ end: ChannelCloseReason) { if channel != nil { self.end(nil) } }
 
     private func end(_ error: DatabaseError?) {
         let owner = self.owner
@@ -137,8 +137,8 @@ package final class BinlogRelay: ChannelHandler {
 
     package func close() {
         owner = nil
-        opening?.cancel()
-        opening = nil
+        connectAttempt?.cancel()
+        connectAttempt = nil
         let old = channel
         channel = nil
         old?.close()

@@ -15,11 +15,11 @@ package final class LaneJob: ResultSink {
     }
 
     let statements: [Statement]
-    private var answered = 0
-    let refused: (PoolError) -> Void
+    private var answeredCount = 0
+    let onNoConnection: (PoolError) -> Void
     /// Called when a statement completes, before its sink is notified.
-    var whenOver: (() -> Void)?
-    package private(set) var stalled: Int?
+    var onStatementCompleted: (() -> Void)?
+    package private(set) var stalledStatementIndex: Int?
     /// Whether the lane was idle when the job started, so that the first statement's latency includes no queueing.
     package internal(set) var startedOnIdleLane = false
     private(set) var isAbandoned = false
@@ -28,10 +28,10 @@ package final class LaneJob: ResultSink {
 
     package init(_ statements: [Statement], refused: @escaping (PoolError) -> Void) {
         self.statements = statements
-        self.refused = refused
+        self.onNoConnection = refused
     }
 
-    func hasStalled() { stalled = answered }
+    func recordStall() { stalledStatementIndex = answeredCount }
 
     /// Records that no client waits for the job. If the job stalls its lane, its statement is killed in the database.
     package func abandon() { isAbandoned = true }
@@ -39,12 +39,12 @@ package final class LaneJob: ResultSink {
     /// Resumes delivery after the sink paused it.
     package func resume() { connection?.resume() }
 
-    private var sink: any ResultSink<DatabaseError> { statements[answered].sink }
+    private var sink: any ResultSink<DatabaseError> { statements[answeredCount].sink }
 
     package func columns(_ columns: [ColumnDefinition]) { sink.columns(columns) }
 
     package func row(_ row: borrowing ResultRow) { sink.row(row) }
-    package var isFull: Bool { answered < statements.count && sink.isFull }
+    package var isFull: Bool { answeredCount < statements.count && sink.isFull }
 
     package var acceptsPieces: Bool { sink.acceptsPieces }
 
@@ -52,23 +52,23 @@ package final class LaneJob: ResultSink {
 
     package func ended(_ summary: ResultEnd) {
         // The statement was not a plain read, so the connection can no longer serve as a lane.
-        if summary.changedSession || summary.position != nil { connection?.isTainted = true }
+        if summary.hasSessionChanged || summary.position != nil { connection?.needsReset = true }
         let sink = sink
-        if !summary.more { over() }
+        if !summary.hasMoreResults { finishStatement() }
         sink.ended(summary)
     }
 
     package func failed(_ error: DatabaseError) {
         let sink = sink
-        over()
+        finishStatement()
         sink.failed(error)
     }
 
-    private func over() {
-        let whenOver = self.whenOver
-        answered += 1
-        if answered == statements.count {
-            self.whenOver = nil
+    private func finishStatement() {
+        let whenOver = self.onStatementCompleted
+        answeredCount += 1
+        if answeredCount == statements.count {
+            self.onStatementCompleted = nil
             connection = nil
         }
         whenOver?()
@@ -77,10 +77,10 @@ package final class LaneJob: ResultSink {
 
 /// Discards the reply to a statement that was rerun on another lane.
 final class DroppedReply: ResultSink {
-    private let over: () -> Void
-    init(over: @escaping () -> Void) { self.over = over }
+    private let onCompleted: () -> Void
+    init(over: @escaping () -> Void) { self.onCompleted = over }
 
     var acceptsPieces: Bool { true }
-    func ended(_ summary: ResultEnd) { if !summary.more { over() } }
-    func failed(_ error: DatabaseError) { over() }
+    func ended(_ summary: ResultEnd) { if !summary.hasMoreResults { onCompleted() } }
+    func failed(_ error: DatabaseError) { onCompleted() }
 }

@@ -5,12 +5,12 @@ package struct LaneLimits: Sendable {
     /// The maximum number of lanes per account and database, not counting stalled ones.
     package var lanesMax = 4
     /// The number of lanes that are filled before others are used. Pipelining saves more wake-ups when a few lanes carry many statements.
-    package var lanesPreferred = 2
+    package var preferredLaneCount = 2
     /// The number of statements in flight on each preferred lane before the other lanes are used.
-    package var crowdedAt = 32
-    package var depthMax = 64
+    package var crowdedInFlightCount = 32
+    package var inFlightPerLaneMax = 64
     /// A lane is stalled if it completes no statement for this long. Detection takes up to twice as long.
-    package var stallMs = 50
+    package var stallTimeoutMs = 50
 
     package init() {}
 }
@@ -32,7 +32,7 @@ package final class StatementLanes {
     private let budget: PoolBudget
     private var groups: [Key: LaneGroup] = [:]
     /// Caches the last lookup, because sessions rarely change their account or database.
-    private var last: (key: Key, group: LaneGroup)?
+    private var lastLookup: (key: Key, group: LaneGroup)?
 
     package init(_ loop: EventLoop, _ pool: ConnectionPool, limits: LaneLimits = LaneLimits()) {
         self.loop = loop
@@ -42,11 +42,11 @@ package final class StatementLanes {
     }
 
     /// Whether a lane exists for this account and database, or can be opened. Lanes use at most a quarter of the pool.
-    package func isOpen(account: DatabaseAccount?, database: [UInt8]?) -> Bool {
-        guard pool.waiting == 0 else { return false }
+    package func isLaneAvailable(account: DatabaseAccount?, database: [UInt8]?) -> Bool {
+        guard pool.waiterCount == 0 else { return false }
         if budget.hasRoomForLane { return true }
         let key = Key(account: account, database: database)
-        return (last?.key == key ? last?.group : groups[key])?.hasLane ?? false
+        return (lastLookup?.key == key ? lastLookup?.group : groups[key])?.hasLane ?? false
     }
 
     /// Runs a job on a lane of `account` (nil for the pool's default account) and `database`.
@@ -56,10 +56,10 @@ package final class StatementLanes {
     }
 
     private func group(_ key: Key) -> LaneGroup {
-        if let last, last.key == key { return last.group }
+        if let lastLookup, lastLookup.key == key { return lastLookup.group }
         let group = groups[key] ?? LaneGroup(loop, pool, limits, budget, account: key.account, database: key.database)
         groups[key] = group
-        last = (key, group)
+        lastLookup = (key, group)
         return group
     }
 
@@ -67,13 +67,13 @@ package final class StatementLanes {
     package func retire() {
         for group in groups.values { group.retire() }
         groups = [:]
-        last = nil
+        lastLookup = nil
     }
 
-    package func trim() {
-        for (key, group) in groups where group.trim() {
+    package func releaseUnusedLanes() {
+        for (key, group) in groups where group.releaseUnusedLanes() {
             groups[key] = nil
-            if last?.key == key { last = nil }
+            if lastLookup?.key == key { lastLookup = nil }
         }
     }
 }

@@ -9,61 +9,61 @@ extension ConnectionPool {
     /// - Parameters:
     ///   - question: a statement without side effects, with which the server checks the current privileges, including roles and PUBLIC.
     ///   - done: receives the login failure, or else the error of `question`, which is nil if the statement succeeded.
-    package func prove(
+    package func authenticate(
         _ account: DatabaseAccount, asking question: String? = nil, done: @escaping (Result<DatabaseError?, PoolError>) -> Void
     ) {
-        prove(account, question, nil) { [self] result in
+        authenticate(account, question, nil) { [self] result in
             if case .success(let login) = result {
                 if let own = login.connection { discard(own) } else { closeIdle(of: login.account) }
             }
-            done(result.map(\.answer))
+            done(result.map(\.privilegeCheckError))
         }
     }
 
     /// Authenticates a client that may answer the server's challenges itself. The connection then joins the pool. A client that runs as the
     /// node's system user may also use a `unix_socket` account.
     package func logIn(_ account: DatabaseAccount, _ relay: (any LoginRelay)?, done: @escaping (Result<VerifiedLogin, PoolError>) -> Void) {
-        prove(account, nil, relay, done)
+        authenticate(account, nil, relay, done)
     }
 
-    private func prove(
+    private func authenticate(
         _ account: DatabaseAccount, _ question: String?, _ relay: (any LoginRelay)?, _ done: @escaping (Result<VerifiedLogin, PoolError>) -> Void
     ) {
-        guard !isClosed, target != nil else { return done(.failure(isClosed ? .closed : .databaseDown(retry.error))) }
-        guard ClientAccount.isWritten(account) || relay != nil else { return done(.failure(.refused(ClientAccount.notForClients))) }
-        guard proofs.count < limits.waitersMax else { return done(.failure(.exhausted(connectionsMax: limits.connectionsMax))) }
+        guard !isClosed, target != nil else { return done(.failure(isClosed ? .closed : .databaseDown(reconnectBackoff.lastError))) }
+        guard ClientAccount.hasUsableCredentials(account) || relay != nil else { return done(.failure(.refused(ClientAccount.notForClientsError))) }
+        guard pendingLogins.count < limits.waitersMax else { return done(.failure(.exhausted(connectionsMax: limits.connectionsMax))) }
         let ticket = nextTicket()
-        let timer = loop.after(milliseconds: limits.waitMs) { [weak self] in self?.waitedTooLong(ticket) }
-        proofs.append(PendingLogin(ticket: ticket, account: account, question: question, timer: timer, relay: relay, done: done))
+        let timer = loop.after(milliseconds: limits.waitTimeoutMs) { [weak self] in self?.failWaitingRequest(ticket) }
+        pendingLogins.append(PendingLogin(ticket: ticket, account: account, privilegeCheckSQL: question, timer: timer, relay: relay, done: done))
         openForWaiters()
     }
 
-    func prove(_ proof: PendingLogin, _ target: DatabaseTarget) {
+    func authenticate(_ proof: PendingLogin, _ target: DatabaseTarget) {
         loop.cancel(proof.timer)
         var target = target
         target.account = proof.account
-        budget.use(number, proof.account.owner, 1)
+        budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, 1)
         let age = privilegeGeneration
         // Capture self strongly: the check owns the connection until it has completed.
         MariaDBConnection.open(loop, target, relay: proof.relay) { [self] result in
             switch result {
             case .success(let connection):
                 connection.privilegeGeneration = age
-                retry.reached()
-                ClientAccount.check(connection, asking: proof.question, isNodesUser: proof.relay?.isNodesUser ?? false) { [self] found in
+                reconnectBackoff.recordSuccess()
+                ClientAccount.check(connection, asking: proof.privilegeCheckSQL, isNodesUser: proof.relay?.isNodeSystemUser ?? false) { [self] found in
                     // The check may have added the password hash to the account, which changes its key in the pool.
-                    budget.use(number, proof.account.owner, -1)
+                    budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, -1)
                     use(connection)
                     let kept = connection.isIrreplaceable ? connection : nil
                     if case .failure = found { discard(connection) } else if kept == nil { release(connection) }
                     proof.done(
                         found.mapError(PoolError.refused).map {
                             VerifiedLogin(
-                                account: connection.target.account, answer: $0, connection: kept, isByPasswordAlone: connection.isByPasswordAlone)
+                                account: connection.target.account, privilegeCheckError: $0, connection: kept, requiresOnlyPassword: connection.requiresOnlyPassword)
                         })
                 }
             case .failure(let error):
-                budget.use(number, proof.account.owner, -1)
+                budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, -1)
                 budget.releaseSlot()
                 let isUnreachable = error.isUnreachable
                 if isUnreachable { retryLater(error) } else { openForWaiters() }

@@ -7,35 +7,35 @@ import MySQLProtocol
 /// `PoolShares`. While the database is down, callers wait and the pool retries with exponential backoff.
 package final class ConnectionPool {
     let loop: EventLoop
-    private let killing: QueryKiller
+    private let queryKiller: QueryKiller
     package var limits: PoolLimits { didSet { budget.connectionsMax = limits.connectionsMax } }
     package let budget: PoolBudget
     /// This pool's index among the pools that share `budget`.
-    var number = 0
+    var poolIndex = 0
     /// Whether this pool has reported to `budget` that its callers are waiting.
     private var hasBlockedWaiters = false
     /// The connection parameters, including the default account. Nil while the database is known to be down.
     var target: DatabaseTarget?
-    private var idle = IdleConnections()
-    private var queue = PoolQueue() { didSet { countWaiters() } }
-    private var countedWaiters = 0
-    var proofs: [PendingLogin] = []
+    private var idleConnections = IdleConnections()
+    private var queue = PoolQueue() { didSet { reportWaiterCount() } }
+    private var reportedWaiterCount = 0
+    var pendingLogins: [PendingLogin] = []
     private var lastTicket: UInt64 = 0
-    private var droppedMs = 0
-    let retry: ReconnectBackoff
+    private var lastDatabaseDropMs = 0
+    let reconnectBackoff: ReconnectBackoff
     var isClosed = false
-    private let rights: PrivilegeGeneration
+    private let sharedPrivilegeGeneration: PrivilegeGeneration
     /// The privilege generation when this pool last checked it.
     var privilegeGeneration: UInt64
     /// Called when privileges have changed. Connections that are currently shared must not run further statements.
-    package var retired: (() -> Void)?
+    package var onPrivilegesChanged: (() -> Void)?
     /// Called when callers on any loop are waiting and no idle connection can be closed for them. Sessions should release the connections they can.
-    package var lacking: (() -> Void)?
+    package var onSlotShortage: (() -> Void)?
     /// The number of connections that callers hold, on all loops.
-    package var inUse: Int { budget.inUse }
-    package var waiting: Int { queue.count }
+    package var inUseCount: Int { budget.inUseCount }
+    package var waiterCount: Int { queue.count }
     /// Whether a caller on any loop is waiting for a free connection slot.
-    package var isLacking: Bool { hasBlockedWaiters || budget.needsSlot(besides: number) }
+    package var hasSlotShortage: Bool { hasBlockedWaiters || budget.needsSlot(besides: poolIndex) }
 
     /// - Parameters:
     ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
@@ -44,18 +44,18 @@ package final class ConnectionPool {
         self.loop = loop
         self.limits = limits
         self.budget = budget ?? PoolBudget(connectionsMax: limits.connectionsMax)
-        self.rights = rights
+        self.sharedPrivilegeGeneration = rights
         privilegeGeneration = rights.value
-        killing = QueryKiller(loop)
-        retry = ReconnectBackoff(loop)
-        number = self.budget.join(look: loop.callback { [weak self] in self?.wakeUp() })
-        trimLater()
+        queryKiller = QueryKiller(loop)
+        reconnectBackoff = ReconnectBackoff(loop)
+        poolIndex = self.budget.registerPool(look: loop.makeCallback { [weak self] in self?.wakeUp() })
+        scheduleIdleExpiry()
     }
 
-    private func countWaiters() {
-        guard queue.count != countedWaiters else { return }
-        budget.wait(queue.count - countedWaiters)
-        countedWaiters = queue.count
+    private func reportWaiterCount() {
+        guard queue.count != reportedWaiterCount else { return }
+        budget.adjustWaiterCount(queue.count - reportedWaiterCount)
+        reportedWaiterCount = queue.count
     }
 
     /// Sets the target when the database is up, or nil when it is down, and closes the idle connections.
@@ -64,25 +64,25 @@ package final class ConnectionPool {
         self.target = target
         var killer = target
         if let administrator { killer?.account = administrator }
-        killing.use(killer)
+        queryKiller.setTarget(killer)
         closeIdle()
-        retry.startOver()
+        reconnectBackoff.resetDelay()
         openForWaiters()
     }
 
     /// Invalidates all open connections because privileges may have changed. Connections in use are closed when they are released.
     package func privilegesChanged() {
-        rights.changed()
+        sharedPrivilegeGeneration.increment()
         checkPrivilegeGeneration()
     }
 
     /// Checks whether privileges have changed, possibly through a statement on another loop.
     package func checkPrivilegeGeneration() {
-        let age = rights.value
+        let age = sharedPrivilegeGeneration.value
         guard age != privilegeGeneration else { return }
         privilegeGeneration = age
         closeIdle()
-        retired?()
+        onPrivilegesChanged?()
         openForWaiters()
     }
 
@@ -99,7 +99,7 @@ package final class ConnectionPool {
             return nil
         }
         checkPrivilegeGeneration()
-        if queue.isEmpty || queue.opening == 0, let wanted = account ?? target?.account, mayAcquire(wanted),
+        if queue.isEmpty || queue.openingCount == 0, let wanted = account ?? target?.account, mayAcquire(wanted),
             let connection = removeIdle(wanted, database, preferred)
         {
             use(connection)
@@ -111,7 +111,7 @@ package final class ConnectionPool {
             return nil
         }
         let ticket = nextTicket()
-        let timer = loop.after(milliseconds: limits.waitMs) { [weak self] in self?.waitedTooLong(ticket) }
+        let timer = loop.after(milliseconds: limits.waitTimeoutMs) { [weak self] in self?.failWaitingRequest(ticket) }
         queue.add(PoolWaiter(ticket: ticket, account: account, database: database, timer: timer, done: done))
         openForWaiters()
         return ticket
@@ -132,20 +132,20 @@ package final class ConnectionPool {
     /// Whether a connection of `account` (nil for the default) used `database` in the last second. If so, the database exists and is accessible.
     package func wasRecentlyUsed(in database: [UInt8], _ account: DatabaseAccount?) -> Bool {
         checkPrivilegeGeneration()
-        let sinceMs = max(EventLoop.nowMs() - Self.recentMs, droppedMs)
-        return (account ?? target?.account).map { idle.has($0, in: database, sinceMs: sinceMs) } ?? false
+        let sinceMs = max(EventLoop.nowMs() - Self.recentUseWindowMs, lastDatabaseDropMs)
+        return (account ?? target?.account).map { idleConnections.hasRecentlyUsed($0, in: database, sinceMs: sinceMs) } ?? false
     }
 
-    private static let recentMs = 1000
+    private static let recentUseWindowMs = 1000
 
     /// Records that a database may have been dropped.
-    package func databaseDropped() { droppedMs = EventLoop.nowMs() }
+    package func databaseDropped() { lastDatabaseDropMs = EventLoop.nowMs() }
 
     /// Resets a connection to the state of a newly opened one, while its session continues to hold it.
-    package func renew(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
-        connection.target.setup = target?.setup ?? connection.target.setup
+    package func resetSession(_ connection: MariaDBConnection, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        connection.target.setupStatements = target?.setupStatements ?? connection.target.setupStatements
         connection.target.account.options.sqlMode = nil
-        connection.renew(done: done)
+        connection.resetSession(done: done)
     }
 
     /// Returns a connection to the pool. The connection must hold no session state.
@@ -154,13 +154,13 @@ package final class ConnectionPool {
     /// Whether the connection was opened for the current endpoint, node role and privilege generation.
     package func isCurrent(_ connection: MariaDBConnection) -> Bool {
         connection.isOpen && connection.privilegeGeneration == privilegeGeneration && connection.target.endpoint == target?.endpoint
-            && connection.target.setup == target?.setup
+            && connection.target.setupStatements == target?.setupStatements
     }
 
     /// - Parameter isNew: the connection was just opened for a waiter of this pool. That waiter gets it even if other pools are waiting by now.
     private func addToPool(_ connection: MariaDBConnection, isNew: Bool = false) {
         checkPrivilegeGeneration()
-        unuse(connection)
+        markNotInUse(connection)
         // The node's role, and with it the setup statements, may have changed since the connection was opened.
         guard connection.isIdle, !isClosed, isCurrent(connection), let target else {
             close(connection)
@@ -168,54 +168,54 @@ package final class ConnectionPool {
         }
         if let waiter = queue.waiters.first(where: { matches(connection, $0, target) }), isNew || mayAcquire(connection.target.account) {
             // An earlier login request needs this slot for a connection of its own.
-            guard proofs.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true || budget.free > 1 else {
+            guard pendingLogins.first.map({ $0.ticket.number > waiter.ticket.number }) ?? true || budget.availableCount > 1 else {
                 close(connection)
                 return openForWaiters()
             }
-            hand(connection, to: waiter)
-        } else if budget.needsSlot(besides: number) {
+            assign(connection, to: waiter)
+        } else if budget.needsSlot(besides: poolIndex) {
             close(connection)
             openForWaiters()
         } else {
-            connection.lostWhileIdle = { [weak self, unowned connection] in
-                self?.idle.remove(connection)
+            connection.onLostWhileIdle = { [weak self, unowned connection] in
+                self?.idleConnections.remove(connection)
                 self?.budget.releaseSlot()
             }
-            idle.add(connection)
+            idleConnections.add(connection)
             openForWaiters()
         }
     }
 
     /// Closes a connection that cannot be reused and frees its slot.
     package func discard(_ connection: MariaDBConnection) {
-        unuse(connection)
+        markNotInUse(connection)
         close(connection)
         openForWaiters()
     }
 
     /// Frees the slot of a connection that runs a statement for a departed client. The caller must close the connection later.
-    package func letGo(_ connection: MariaDBConnection) {
-        unuse(connection)
+    package func releaseSlotWithoutClosing(_ connection: MariaDBConnection) {
+        markNotInUse(connection)
         budget.releaseSlot()
         openForWaiters()
     }
 
     /// Resets the idle connections on which an ended session may have left state, so that leftovers such as a function's lock are released now.
-    package func renewIdle(leftBy session: UInt64) {
-        for connection in idle.extractAll(where: { connection, _ in connection.isTainted && connection.lastUser == session }) {
-            connection.lostWhileIdle = nil
+    package func resetIdleConnections(leftBy session: UInt64) {
+        for connection in idleConnections.extractAll(where: { connection, _ in connection.needsReset && connection.lastSessionID == session }) {
+            connection.onLostWhileIdle = nil
             connection.isReserved = false
             use(connection)
-            connection.renew { [weak self] result in
+            connection.resetSession { [weak self] result in
                 if case .success = result { self?.release(connection) } else { self?.discard(connection) }
             }
         }
-        idle.leave(by: session)
+        idleConnections.clearReservations(by: session)
     }
 
     private func removeIdle(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?) -> MariaDBConnection? {
-        let connection = idle.take(account, database, preferred, sparing: budget.hasFreeSlot)
-        connection?.lostWhileIdle = nil
+        let connection = idleConnections.extractBestMatch(account, database, preferred, sparing: budget.hasFreeSlot)
+        connection?.onLostWhileIdle = nil
         return connection
     }
 
@@ -224,26 +224,26 @@ package final class ConnectionPool {
         (waiter.account ?? target.account) == connection.target.account && (waiter.database != nil || connection.database == nil)
     }
 
-    private func hand(_ connection: MariaDBConnection, to waiter: PoolWaiter) {
+    private func assign(_ connection: MariaDBConnection, to waiter: PoolWaiter) {
         _ = queue.remove(waiter.ticket)
         loop.cancel(waiter.timer)
-        connection.lostWhileIdle = nil
+        connection.onLostWhileIdle = nil
         use(connection)
         waiter.done(.success(connection))
     }
 
     /// Fails a waiting request with an error that names the cause of the wait.
-    package func waitedTooLong(_ ticket: PoolTicket) {
-        let error = target == nil || retry.error != nil ? PoolError.databaseDown(retry.error) : .exhausted(connectionsMax: limits.connectionsMax)
+    package func failWaitingRequest(_ ticket: PoolTicket) {
+        let error = target == nil || reconnectBackoff.lastError != nil ? PoolError.databaseDown(reconnectBackoff.lastError) : .exhausted(connectionsMax: limits.connectionsMax)
         if let waiter = queue.remove(ticket) {
             loop.cancel(waiter.timer)
             defer { if hasBlockedWaiters { openForWaiters() } }
-            guard case .exhausted = error, let account = waiter.account, budget.free > 0, !budget.isFree(want(account)) else {
+            guard case .exhausted = error, let account = waiter.account, budget.availableCount > 0, !budget.isWithinLimits(slotRequest(account)) else {
                 return waiter.done(.failure(error))
             }
-            waiter.done(.failure(.accountFull(connections: budget.share(of: account.owner), of: limits.connectionsMax)))
-        } else if let index = proofs.firstIndex(where: { $0.ticket == ticket }) {
-            let proof = proofs.remove(at: index)
+            waiter.done(.failure(.accountFull(connections: budget.connectionsHeld(of: account.withoutLoginOptions), of: limits.connectionsMax)))
+        } else if let index = pendingLogins.firstIndex(where: { $0.ticket == ticket }) {
+            let proof = pendingLogins.remove(at: index)
             if hasBlockedWaiters { openForWaiters() }
             proof.done(.failure(error))
         }
@@ -251,20 +251,20 @@ package final class ConnectionPool {
 
     // MARK: Shares
 
-    private func want(_ account: DatabaseAccount) -> PoolSlotAllocator.SlotRequest {
-        PoolSlotAllocator.SlotRequest(account: account.owner, isDefault: account.owner == target?.account)
+    private func slotRequest(_ account: DatabaseAccount) -> PoolSlotAllocator.SlotRequest {
+        PoolSlotAllocator.SlotRequest(account: account.withoutLoginOptions, isDefaultAccount: account.withoutLoginOptions == target?.account)
     }
-    private func mayAcquire(_ account: DatabaseAccount) -> Bool { budget.mayAcquire(want(account), number) }
+    private func mayAcquire(_ account: DatabaseAccount) -> Bool { budget.mayAcquire(slotRequest(account), poolIndex) }
 
-    func use(_ connection: MariaDBConnection) { budget.use(number, connection.target.account.owner, 1) }
-    func unuse(_ connection: MariaDBConnection) { budget.use(number, connection.target.account.owner, -1) }
+    func use(_ connection: MariaDBConnection) { budget.adjustInUseCount(poolIndex, connection.target.account.withoutLoginOptions, 1) }
+    func markNotInUse(_ connection: MariaDBConnection) { budget.adjustInUseCount(poolIndex, connection.target.account.withoutLoginOptions, -1) }
 
     // MARK: Opening
 
     /// Called when a slot has become free, or when another loop's callers need the slot of an idle connection.
     private func wakeUp() {
-        budget.looks(number)
-        if budget.needsSlot(besides: number) { if let oldest = idle.extractOldest() { close(oldest) } else { lacking?() } }
+        budget.clearPendingWakeUp(poolIndex)
+        if budget.needsSlot(besides: poolIndex) { if let oldest = idleConnections.extractOldest() { close(oldest) } else { onSlotShortage?() } }
         openForWaiters()
     }
 
@@ -272,38 +272,38 @@ package final class ConnectionPool {
         // Drop connections with stale privileges before any is handed out.
         checkPrivilegeGeneration()
         var lacks = serveWaiters()
-        while !lacks.isEmpty, budget.note(lacks, of: number) { lacks = serveWaiters() }
-        if lacks.isEmpty, hasBlockedWaiters { _ = budget.note([], of: number) }
+        while !lacks.isEmpty, budget.recordRequests(lacks, of: poolIndex) { lacks = serveWaiters() }
+        if lacks.isEmpty, hasBlockedWaiters { _ = budget.recordRequests([], of: poolIndex) }
         hasBlockedWaiters = !lacks.isEmpty
-        if hasBlockedWaiters { lacking?() }
+        if hasBlockedWaiters { onSlotShortage?() }
     }
 
     /// Serves as many waiters as possible, and returns the slot requests of the remaining ones.
     private func serveWaiters() -> [PoolSlotAllocator.SlotRequest] {
         guard let target, !isClosed else { return [] }
         // An attempt can fail synchronously and start the backoff.
-        while !retry.isOn {
+        while !reconnectBackoff.isRetryScheduled {
             // Probe an unreachable database with a single attempt instead of one per waiter.
-            let isTrying = retry.error != nil && queue.opening > 0
-            let (waiter, lacking) = isTrying ? (nil, []) : queue.next(target.account, mayAcquire: mayAcquire, hasFree: { budget.free > 0 })
+            let isTrying = reconnectBackoff.lastError != nil && queue.openingCount > 0
+            let (waiter, lacking) = isTrying ? (nil, []) : queue.nextWaiterToServe(target.account, mayAcquire: mayAcquire, hasFree: { budget.availableCount > 0 })
             let login = PoolSlotAllocator.SlotRequest(account: nil)
-            let proof = proofs.first.flatMap { budget.mayAcquire(login, number) ? $0 : nil }
+            let proof = pendingLogins.first.flatMap { budget.mayAcquire(login, poolIndex) ? $0 : nil }
             // Logins and waiters are served in order of arrival.
             if let proof, waiter.map({ proof.ticket.number < $0.ticket.number }) ?? true {
                 guard acquireSlotEvictingIdle() else { return [login] }
-                proofs.removeFirst()
-                prove(proof, target)
+                pendingLogins.removeFirst()
+                authenticate(proof, target)
             } else if let waiter {
                 let account = waiter.account ?? target.account
                 // A matching connection may have been left idle for another loop that no longer needs its slot.
                 if let connection = removeIdle(account, waiter.database, nil) {
-                    hand(connection, to: waiter)
+                    assign(connection, to: waiter)
                 } else {
-                    guard acquireSlotEvictingIdle() else { return [want(account)] }
+                    guard acquireSlotEvictingIdle() else { return [slotRequest(account)] }
                     open(account, target)
                 }
             } else {
-                return lacking.map(want) + (proofs.isEmpty ? [] : [login])
+                return lacking.map(slotRequest) + (pendingLogins.isEmpty ? [] : [login])
             }
         }
         return []
@@ -312,7 +312,7 @@ package final class ConnectionPool {
     /// Acquires a slot for a new connection, closing idle connections if necessary.
     private func acquireSlotEvictingIdle() -> Bool {
         while !budget.acquireSlot() {
-            guard let oldest = idle.extractOldest() else { return false }
+            guard let oldest = idleConnections.extractOldest() else { return false }
             close(oldest)
         }
         return true
@@ -326,20 +326,20 @@ package final class ConnectionPool {
     private func open(_ account: DatabaseAccount, _ target: DatabaseTarget) {
         var target = target
         target.account = account
-        queue.opens(account)
-        budget.use(number, account.owner, 1)
+        queue.recordConnectStarted(account)
+        budget.adjustInUseCount(poolIndex, account.withoutLoginOptions, 1)
         let age = privilegeGeneration
-        MariaDBConnection.open(loop, target, for: self) { $0.opened($1, account, age) }
+        MariaDBConnection.open(loop, target, for: self) { $0.handleConnectResult($1, account, age) }
     }
 
-    private func opened(_ result: Result<MariaDBConnection, DatabaseError>, _ account: DatabaseAccount, _ age: UInt64) {
-        queue.opened(account)
-        budget.use(number, account.owner, -1)
+    private func handleConnectResult(_ result: Result<MariaDBConnection, DatabaseError>, _ account: DatabaseAccount, _ age: UInt64) {
+        queue.recordConnectEnded(account)
+        budget.adjustInUseCount(poolIndex, account.withoutLoginOptions, -1)
         if case .failure = result { budget.releaseSlot() }
         switch result {
         case .success(let connection):
             connection.privilegeGeneration = age
-            retry.reached()
+            reconnectBackoff.recordSuccess()
             use(connection)
             addToPool(connection, isNew: true)
         case .failure(let error) where error.isUnreachable: retryLater(error)
@@ -352,26 +352,26 @@ package final class ConnectionPool {
         }
     }
 
-    func retryLater(_ error: DatabaseError) { retry.failed(error) { [weak self] in self?.openForWaiters() } }
+    func retryLater(_ error: DatabaseError) { reconnectBackoff.recordFailure(error) { [weak self] in self?.openForWaiters() } }
 
     // MARK: Killing statements
 
     /// Sends `KILL` for a connection over a separate connection, without waiting for the result.
-    package func kill(_ connectionID: UInt) { killing.kill(connectionID) }
+    package func kill(_ connectionID: UInt) { queryKiller.kill(connectionID) }
 
     // MARK: Closing
 
     /// Closes the idle connections of `account`, or all of them if it is nil.
     func closeIdle(of account: DatabaseAccount? = nil) {
-        for connection in idle.extractAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
+        for connection in idleConnections.extractAll(where: { idle, _ in account == nil || idle.target.account == account }) { close(connection) }
     }
 
-    private func trimLater() {
-        loop.after(milliseconds: max(1000, limits.idleMs / 4)) { [weak self] in
+    private func scheduleIdleExpiry() {
+        loop.after(milliseconds: max(1000, limits.idleTimeoutMs / 4)) { [weak self] in
             guard let self, !self.isClosed else { return }
-            let old = EventLoop.nowMs() - self.limits.idleMs
-            for connection in self.idle.extractAll(where: { _, sinceMs in sinceMs < old }) { self.close(connection) }
-            self.trimLater()
+            let old = EventLoop.nowMs() - self.limits.idleTimeoutMs
+            for connection in self.idleConnections.extractAll(where: { _, sinceMs in sinceMs < old }) { self.close(connection) }
+            self.scheduleIdleExpiry()
         }
     }
 
@@ -379,13 +379,13 @@ package final class ConnectionPool {
     package func close() {
         isClosed = true
         closeIdle()
-        retry.end()
+        reconnectBackoff.cancelRetry()
         for waiter in queue.removeAll() {
             loop.cancel(waiter.timer)
             waiter.done(.failure(.closed))
         }
-        let proofs = self.proofs
-        self.proofs = []
+        let proofs = self.pendingLogins
+        self.pendingLogins = []
         for proof in proofs {
             loop.cancel(proof.timer)
             proof.done(.failure(.closed))

@@ -4,7 +4,7 @@ import EventLoop
 struct IdleConnections {
     private struct Entry {
         let connection: MariaDBConnection
-        let sinceMs: Int
+        let idleSinceMs: Int
     }
 
     private var entries: [Entry] = []
@@ -12,11 +12,11 @@ struct IdleConnections {
     var isEmpty: Bool { entries.isEmpty }
     var count: Int { entries.count }
 
-    func has(_ account: DatabaseAccount, in database: [UInt8], sinceMs: Int) -> Bool {
-        entries.contains { $0.sinceMs > sinceMs && $0.connection.target.account == account && $0.connection.database == database }
+    func hasRecentlyUsed(_ account: DatabaseAccount, in database: [UInt8], sinceMs: Int) -> Bool {
+        entries.contains { $0.idleSinceMs > sinceMs && $0.connection.target.account == account && $0.connection.database == database }
     }
 
-    mutating func add(_ connection: MariaDBConnection) { entries.append(Entry(connection: connection, sinceMs: EventLoop.nowMs())) }
+    mutating func add(_ connection: MariaDBConnection) { entries.append(Entry(connection: connection, idleSinceMs: EventLoop.nowMs())) }
 
     mutating func remove(_ connection: MariaDBConnection) { entries.removeAll { $0.connection === connection } }
 
@@ -25,7 +25,7 @@ struct IdleConnections {
     /// Removes and returns a connection of `account`: the one with ID `preferred`, else one in `database`, else one that can switch to it.
     /// Among equal matches, the most recently used connection is chosen, so that the others expire.
     /// - Parameter sparing: skips reserved connections, except the preferred one.
-    mutating func take(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?, sparing: Bool) -> MariaDBConnection? {
+    mutating func extractBestMatch(_ account: DatabaseAccount, _ database: [UInt8]?, _ preferred: UInt?, sparing: Bool) -> MariaDBConnection? {
         let index =
             // A session can run statements under two accounts, so its preferred connection may belong to the other account.
             entries.lastIndex {
@@ -43,14 +43,14 @@ struct IdleConnections {
     }
 
     /// Clears the reservation and the last user of the connections that `session` used last, because that session has ended.
-    func leave(by session: UInt64) {
-        for entry in entries where entry.connection.lastUser == session { (entry.connection.isReserved, entry.connection.lastUser) = (false, 0) }
+    func clearReservations(by session: UInt64) {
+        for entry in entries where entry.connection.lastSessionID == session { (entry.connection.isReserved, entry.connection.lastSessionID) = (false, 0) }
     }
 
     mutating func extractAll(where isGoing: (MariaDBConnection, _ sinceMs: Int) -> Bool) -> [MariaDBConnection] {
-        let going = entries.filter { isGoing($0.connection, $0.sinceMs) }
+        let going = entries.filter { isGoing($0.connection, $0.idleSinceMs) }
         guard !going.isEmpty else { return [] }
-        entries.removeAll { isGoing($0.connection, $0.sinceMs) }
+        entries.removeAll { isGoing($0.connection, $0.idleSinceMs) }
         return going.map(\.connection)
     }
 }

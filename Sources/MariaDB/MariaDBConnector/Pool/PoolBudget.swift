@@ -6,25 +6,25 @@ import Synchronization
 /// A connection occupies a slot from the start of its connection attempt until it is closed, whether it is in use or idle.
 package final class PoolBudget: Sendable {
     private struct State {
-        var places: PoolSlotAllocator
+        var allocator: PoolSlotAllocator
         /// One callback per pool. A pool is woken when a slot may be free for its callers, or another pool needs the slot of its idle connection.
-        var looks: [LoopCallback] = []
+        var wakeUpCallbacks: [LoopCallback] = []
         /// The pools that have a wake-up pending.
-        var notified: Set<Int> = []
-        var waiting = 0
-        var lanes = 0
-        var besides = 0
+        var notifiedPools: Set<Int> = []
+        var waiterCount = 0
+        var laneCount = 0
+        var overflowSlotsInUse = 0
 
         /// Marks the matching pools as notified and returns their callbacks, which must be called after the lock is released.
         mutating func notify(_ isMeant: (Int) -> Bool) -> [LoopCallback] {
-            looks.indices.filter { isMeant($0) && notified.insert($0).inserted }.map { looks[$0] }
+            wakeUpCallbacks.indices.filter { isMeant($0) && notifiedPools.insert($0).inserted }.map { wakeUpCallbacks[$0] }
         }
 
         /// Returns the callbacks of the waiting pools, after capacity has become free.
         mutating func notifyWaitingPools() -> [LoopCallback] {
-            guard places.lacking > 0 else { return [] }
-            let places = places
-            return notify { places.lacks($0) }
+            guard allocator.waitingPoolCount > 0 else { return [] }
+            let places = allocator
+            return notify { places.hasPendingRequests($0) }
         }
     }
 
@@ -33,70 +33,70 @@ package final class PoolBudget: Sendable {
 
     private let state: Mutex<State>
 
-    package init(connectionsMax: Int) { state = Mutex(State(places: PoolSlotAllocator(connectionsMax: connectionsMax))) }
+    package init(connectionsMax: Int) { state = Mutex(State(allocator: PoolSlotAllocator(connectionsMax: connectionsMax))) }
 
     package var connectionsMax: Int {
-        get { state.withLock(\.places.connectionsMax) }
+        get { state.withLock(\.allocator.connectionsMax) }
         set {
-            change {
-                $0.places.connectionsMax = newValue
+            updateAndNotify {
+                $0.allocator.connectionsMax = newValue
                 return $0.notifyWaitingPools()
             }
         }
     }
 
     /// The number of connections that callers hold or that are being opened for them.
-    package var inUse: Int { state.withLock(\.places.busy) }
-    package var idle: Int { state.withLock { $0.places.taken - $0.places.busy } }
-    package var waiting: Int { state.withLock(\.waiting) }
+    package var inUseCount: Int { state.withLock(\.allocator.inUseCount) }
+    package var idleCount: Int { state.withLock { $0.allocator.occupiedSlotCount - $0.allocator.inUseCount } }
+    package var waiterCount: Int { state.withLock(\.waiterCount) }
 
-    private func change(_ body: (inout State) -> [LoopCallback]) { for look in state.withLock({ body(&$0) }) { look.call() } }
+    private func updateAndNotify(_ body: (inout State) -> [LoopCallback]) { for look in state.withLock({ body(&$0) }) { look.call() } }
 
     // MARK: Pools
 
-    func join(look: LoopCallback) -> Int {
+    func registerPool(look: LoopCallback) -> Int {
         state.withLock { state in
-            state.looks.append(look)
-            return state.places.join()
+            state.wakeUpCallbacks.append(look)
+            return state.allocator.registerPool()
         }
     }
 
-    func wait(_ change: Int) { state.withLock { $0.waiting += change } }
+    func adjustWaiterCount(_ change: Int) { state.withLock { $0.waiterCount += change } }
 
     /// Clears the pool's pending wake-up, so that any later change notifies it again.
-    func looks(_ pool: Int) { state.withLock { _ = $0.notified.remove(pool) } }
+    func clearPendingWakeUp(_ pool: Int) { state.withLock { _ = $0.notifiedPools.remove(pool) } }
 
     // MARK: Slots
 
     /// Acquires a slot for one more connection. Returns false if none is free.
-    func acquireSlot() -> Bool { state.withLock { $0.places.acquireSlot() } }
+    func acquireSlot() -> Bool { state.withLock { $0.allocator.acquireSlot() } }
 
-    var hasFreeSlot: Bool { state.withLock { $0.places.taken < $0.places.connectionsMax } }
+    var hasFreeSlot: Bool { state.withLock { $0.allocator.occupiedSlotCount < $0.allocator.connectionsMax } }
 
     func releaseSlot() {
-        change {
-            $0.places.releaseSlot()
+        updateAndNotify {
+            $0.allocator.releaseSlot()
             return $0.notifyWaitingPools()
         }
     }
 
     /// Whether another pool's callers need an idle connection to be closed.
-    func needsSlot(besides pool: Int) -> Bool { state.withLock { $0.places.needsSlot(besides: pool) } }
+    func needsSlot(besides pool: Int) -> Bool { state.withLock { $0.allocator.needsSlot(besides: pool) } }
 
     /// Records the requests that a pool's callers are waiting on. If one of them can be served now, records nothing and returns true.
-    func note(_ wants: [PoolSlotAllocator.SlotRequest], of pool: Int) -> Bool {
+    func recordRequests(_ wants: [PoolSlotAllocator.SlotRequest], of pool: Int) -> Bool {
         let nowMs = EventLoop.nowMs()
         var isThere = false
-        change { state in
-            let hasFreeSlot = state.places.taken < state.places.connectionsMax
-            if hasFreeSlot, wants.contains(where: state.places.isFree), state.places.first(before: pool, nowMs: nowMs) == nil {
+        updateAndNotify { state in
+            let hasFreeSlot = state.allocator.occupiedSlotCount < state.allocator.connectionsMax
+            if hasFreeSlot, wants.contains(where: state.allocator.isWithinLimits), state.allocator.poolWithPriority(before: pool, nowMs: nowMs) == nil {
                 isThere = true
                 return []
             }
-            state.places.note(wants, of: pool, nowMs: nowMs)
+            state.allocator.recordRequests(wants, of: pool, nowMs: nowMs)
             // Wake the other pools if an idle connection must be closed, or if they were queued behind this pool.
-            if state.places.needsSlot(besides: nil) { return state.notify { $0 != pool } }
-            let places = state.places
+            if state.allocator.needsSlot(besides: nil) { return state.notify { $0 != pool } }
+            let places = state.allocator
             return hasFreeSlot ? state.notify { $0 != pool && places.isNext($0, nowMs: nowMs) } : []
         }
         return isThere
@@ -104,16 +104,16 @@ package final class PoolBudget: Sendable {
 
     // MARK: Shares
 
-    var free: Int { state.withLock { $0.places.connectionsMax - $0.places.busy } }
+    var availableCount: Int { state.withLock { $0.allocator.connectionsMax - $0.allocator.inUseCount } }
 
-    func isFree(_ want: PoolSlotAllocator.SlotRequest) -> Bool { state.withLock { $0.places.isFree(want) } }
+    func isWithinLimits(_ want: PoolSlotAllocator.SlotRequest) -> Bool { state.withLock { $0.allocator.isWithinLimits(want) } }
 
     /// Whether the pool may use one more connection for `want`. If another pool has priority, that pool is notified.
     func mayAcquire(_ want: PoolSlotAllocator.SlotRequest, _ pool: Int) -> Bool {
         var may = false
-        change { state in
-            guard state.places.isFree(want) else { return [] }
-            guard state.places.lacking > 0, let first = state.places.first(before: pool, nowMs: EventLoop.nowMs()) else {
+        updateAndNotify { state in
+            guard state.allocator.isWithinLimits(want) else { return [] }
+            guard state.allocator.waitingPoolCount > 0, let first = state.allocator.poolWithPriority(before: pool, nowMs: EventLoop.nowMs()) else {
                 may = true
                 return []
             }
@@ -123,43 +123,43 @@ package final class PoolBudget: Sendable {
     }
 
     /// Adjusts the number of connections that a pool's callers hold for an account.
-    func use(_ pool: Int, _ account: DatabaseAccount, _ change: Int) {
+    func adjustInUseCount(_ pool: Int, _ account: DatabaseAccount, _ change: Int) {
         let nowMs = EventLoop.nowMs()
-        self.change {
-            $0.places.use(pool, account, change, nowMs: nowMs)
+        self.updateAndNotify {
+            $0.allocator.adjustInUseCount(pool, account, change, nowMs: nowMs)
             return change < 0 ? $0.notifyWaitingPools() : []
         }
     }
 
-    func share(of account: DatabaseAccount) -> Int { state.withLock { $0.places.shares[account] } }
+    func connectionsHeld(of account: DatabaseAccount) -> Int { state.withLock { $0.allocator.shares[account] } }
 
     // MARK: Lanes
 
     /// Lanes may use at most a quarter of the slots.
-    var hasRoomForLane: Bool { state.withLock { $0.lanes < $0.places.connectionsMax / 4 } }
-    package var lanes: Int { state.withLock(\.lanes) }
-    func lane(_ change: Int) { state.withLock { $0.lanes += change } }
+    var hasRoomForLane: Bool { state.withLock { $0.laneCount < $0.allocator.connectionsMax / 4 } }
+    package var laneCount: Int { state.withLock(\.laneCount) }
+    func adjustLaneCount(_ change: Int) { state.withLock { $0.laneCount += change } }
 
     // MARK: Overflow slots
 
     /// Acquires an overflow slot beyond the pool limit. Returns false if none is free.
     package func acquireOverflowSlot() -> Bool {
         state.withLock { state in
-            guard state.besides < Self.overflowSlotsMax else { return false }
-            state.besides += 1
+            guard state.overflowSlotsInUse < Self.overflowSlotsMax else { return false }
+            state.overflowSlotsInUse += 1
             return true
         }
     }
 
-    package func releaseOverflowSlot() { state.withLock { $0.besides -= 1 } }
+    package func releaseOverflowSlot() { state.withLock { $0.overflowSlotsInUse -= 1 } }
 }
 
 /// Counts privilege changes. No loop reuses a connection that was opened before the latest change.
 package final class PrivilegeGeneration: Sendable {
-    private let age = Atomic<UInt64>(0)
+    private let counter = Atomic<UInt64>(0)
 
     package init() {}
 
-    package var value: UInt64 { age.load(ordering: .acquiring) }
-    package func changed() { age.wrappingAdd(1, ordering: .releasing) }
+    package var value: UInt64 { counter.load(ordering: .acquiring) }
+    package func increment() { counter.wrappingAdd(1, ordering: .releasing) }
 }

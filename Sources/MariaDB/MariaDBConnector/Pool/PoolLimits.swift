@@ -14,16 +14,16 @@ package enum PoolError: Error, Sendable {
 /// The limits and timeouts of a pool.
 package struct PoolLimits: Sendable {
     package var connectionsMax: Int
-    package var idleMs: Int
+    package var idleTimeoutMs: Int
     package var waitersMax: Int
     /// The longest time that a caller waits for a connection.
-    package var waitMs: Int
+    package var waitTimeoutMs: Int
 
     package init(connectionsMax: Int, idleMs: Int, waitersMax: Int = 100_000, waitMs: Int = 10_000) {
         self.connectionsMax = connectionsMax
-        self.idleMs = idleMs
+        self.idleTimeoutMs = idleMs
         self.waitersMax = waitersMax
-        self.waitMs = waitMs
+        self.waitTimeoutMs = waitMs
     }
 }
 

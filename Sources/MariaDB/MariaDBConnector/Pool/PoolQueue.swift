@@ -1,8 +1,8 @@
 /// A pool's waiting callers, in order of arrival, and the connections that are being opened for them.
 struct PoolQueue {
     private(set) var waiters: [PoolWaiter] = []
-    private(set) var opening = 0
-    private var beingOpened: [DatabaseAccount: Int] = [:]
+    private(set) var openingCount = 0
+    private var openingCountByAccount: [DatabaseAccount: Int] = [:]
 
     var isEmpty: Bool { waiters.isEmpty }
     var count: Int { waiters.count }
@@ -18,27 +18,27 @@ struct PoolQueue {
         return waiters
     }
 
-    mutating func opens(_ account: DatabaseAccount) {
-        opening += 1
-        beingOpened[account, default: 0] += 1
+    mutating func recordConnectStarted(_ account: DatabaseAccount) {
+        openingCount += 1
+        openingCountByAccount[account, default: 0] += 1
     }
 
-    mutating func opened(_ account: DatabaseAccount) {
-        opening -= 1
-        beingOpened[account] = beingOpened[account].flatMap { $0 > 1 ? $0 - 1 : nil }
+    mutating func recordConnectEnded(_ account: DatabaseAccount) {
+        openingCount -= 1
+        openingCountByAccount[account] = openingCountByAccount[account].flatMap { $0 > 1 ? $0 - 1 : nil }
     }
 
     /// If no account can have a connection, the search stops after this many waiters.
-    private static let refusedMax = 256
+    private static let scannedWaitersMax = 256
 
     /// Returns the first waiter that has no connection attempt yet and whose account may have another connection.
     /// If there is no such waiter, returns the accounts that must wait.
     /// - Parameter hasFree: whether any account may have a connection.
-    func next(_ ownAccount: DatabaseAccount, mayAcquire: (DatabaseAccount) -> Bool, hasFree: () -> Bool) -> (
+    func nextWaiterToServe(_ ownAccount: DatabaseAccount, mayAcquire: (DatabaseAccount) -> Bool, hasFree: () -> Bool) -> (
         waiter: PoolWaiter?, lacking: [DatabaseAccount]
     ) {
-        guard opening < waiters.count else { return (nil, []) }
-        var served = beingOpened
+        guard openingCount < waiters.count else { return (nil, []) }
+        var served = openingCountByAccount
         var refused: [DatabaseAccount] = []
         for (index, waiter) in waiters.enumerated() {
             let account = waiter.account ?? ownAccount
@@ -48,7 +48,7 @@ struct PoolQueue {
                 if mayAcquire(account) { return (waiter, []) }
                 refused.append(account)
             }
-            if index >= Self.refusedMax, !refused.isEmpty, !hasFree() { break }
+            if index >= Self.scannedWaitersMax, !refused.isEmpty, !hasFree() { break }
         }
         return (nil, refused)
     }

@@ -5,19 +5,19 @@
 /// Source: Choudhury and Hahne, Dynamic queue length thresholds for shared-memory packet switches (1998)
 struct PoolShares {
     /// An account may hold this many connections for each one that remains free.
-    private static let perFreeConnection = 4
+    private static let heldPerFreeConnectionMax = 4
 
-    private var taken: [DatabaseAccount: Int] = [:]
+    private var inUseByAccount: [DatabaseAccount: Int] = [:]
 
-    subscript(account: DatabaseAccount) -> Int { taken[account] ?? 0 }
+    subscript(account: DatabaseAccount) -> Int { inUseByAccount[account] ?? 0 }
 
-    mutating func count(_ account: DatabaseAccount, _ change: Int) {
+    mutating func adjustCount(_ account: DatabaseAccount, _ change: Int) {
         let now = self[account] + change
-        taken[account] = now == 0 ? nil : now
+        inUseByAccount[account] = now == 0 ? nil : now
     }
 
-    func mayGrow(_ account: DatabaseAccount, free: Int) -> Bool {
+    func mayAcquireAnother(_ account: DatabaseAccount, free: Int) -> Bool {
         let own = self[account]
-        return own == 0 ? free > 0 : own + 1 <= Self.perFreeConnection * (free - 1)
+        return own == 0 ? free > 0 : own + 1 <= Self.heldPerFreeConnectionMax * (free - 1)
     }
 }

@@ -5,7 +5,7 @@ struct PendingLogin {
     let ticket: PoolTicket
     let account: DatabaseAccount
     /// A statement without side effects to run after the login.
-    let question: String?
+    let privilegeCheckSQL: String?
     let timer: TimerID
     /// Set if the client answers the server's challenges itself.
     var relay: (any LoginRelay)?
@@ -17,11 +17,11 @@ package struct VerifiedLogin {
     /// The account with which further connections can be opened.
     package let account: DatabaseAccount
     /// The error of the privilege check statement, or nil if it succeeded or there was none.
-    let answer: DatabaseError?
+    let privilegeCheckError: DatabaseError?
     /// The login's own connection, if the pool cannot open another like it. The caller owns it.
     package let connection: MariaDBConnection?
     /// Whether the password is the only condition for login: the account has no resource limit, expiry or certificate requirement.
-    package let isByPasswordAlone: Bool
+    package let requiresOnlyPassword: Bool
 }
 
 /// A caller that is waiting for a connection.

@@ -2,35 +2,35 @@ import EventLoop
 
 /// Exponential backoff between attempts to connect to a database.
 final class ReconnectBackoff {
-    private static let firstMs = 20
-    private static let lastMs = 1000
+    private static let initialDelayMs = 20
+    private static let delayMsMax = 1000
 
     private let loop: EventLoop
-    private var milliseconds = firstMs
+    private var nextDelayMs = initialDelayMs
     private var timer: TimerID?
     /// The error of the last attempt, or nil if it succeeded.
-    private(set) var error: DatabaseError?
-    var isOn: Bool { timer != nil }
+    private(set) var lastError: DatabaseError?
+    var isRetryScheduled: Bool { timer != nil }
 
     init(_ loop: EventLoop) { self.loop = loop }
 
-    func startOver() { milliseconds = Self.firstMs }
+    func resetDelay() { nextDelayMs = Self.initialDelayMs }
 
-    func reached() {
-        error = nil
-        startOver()
+    func recordSuccess() {
+        lastError = nil
+        resetDelay()
     }
 
     /// Records a failure and calls `next` after the delay, unless a retry is already scheduled.
-    func failed(_ error: DatabaseError, next: @escaping () -> Void) {
-        self.error = error
+    func recordFailure(_ error: DatabaseError, next: @escaping () -> Void) {
+        self.lastError = error
         guard timer == nil else { return }
-        timer = loop.after(milliseconds: milliseconds) { [weak self] in
+        timer = loop.after(milliseconds: nextDelayMs) { [weak self] in
             self?.timer = nil
             next()
         }
-        milliseconds = min(milliseconds * 2, Self.lastMs)
+        nextDelayMs = min(nextDelayMs * 2, Self.delayMsMax)
     }
 
-    func end() { loop.cancel(timer) }
+    func cancelRetry() { loop.cancel(timer) }
 }

@@ -19,7 +19,7 @@ package enum BoundedCommand {
             let hasEnded = child.wait(stop: nil, untilMs: System.monotonicMs() + UInt64(milliseconds)) == .exit
             kill(-child.pid, SIGKILL)
             let end = child.reap()
-            done(!hasEnded ? "it was killed after \(milliseconds) ms" : end == ChildProcess.success ? nil : "it \(end)")
+            done(!hasEnded ? "it was killed after \(milliseconds) ms" : end == ChildProcess.successDescription ? nil : "it \(end)")
         }
     }
 

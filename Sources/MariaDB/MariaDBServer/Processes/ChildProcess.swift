@@ -4,12 +4,12 @@ import Glibc
 /// A child process that cannot outlive the node. The kernel kills it when the thread that spawned it exits.
 final class ChildProcess {
     /// The result of `reap` for a successful exit.
-    static let success = "ended with exit code 0"
+    static let successDescription = "ended with exit code 0"
 
     let pid: Int32
     /// A pidfd, which becomes readable when the process exits.
     private(set) var descriptor: Int32
-    private var reaped = false
+    private var isReaped = false
 
     /// `input` and `output` become the child's standard streams, and the caller must close them.
     /// If -1, input is /dev/null and output goes to the log.
@@ -31,16 +31,16 @@ final class ChildProcess {
     }
 
     deinit {
-        if !reaped { end(graceMs: 0) }
+        if !isReaped { terminate(graceMs: 0) }
         close(descriptor)
     }
 
     /// Blocks until this process exits, a stop is requested, `readable` has data or the deadline passes.
-    func wait(stop: StopRequest?, readable: Int32 = -1, untilMs: UInt64) -> Wait {
+    func wait(stop: StopRequest?, readable: Int32 = -1, untilMs: UInt64) -> WaitOutcome {
         while true {
             // Without a pidfd, poll once a second.
             let pollUntilMs = descriptor < 0 ? min(untilMs, System.monotonicMs() + 1000) : untilMs
-            let wait = Wait.first(stop: stop, exitOf: descriptor, readable: readable, untilMs: pollUntilMs)
+            let wait = WaitOutcome.waitForFirst(stop: stop, exitOf: descriptor, readable: readable, untilMs: pollUntilMs)
             if hasEnded { return .exit }
             guard wait == .exit || wait == .timeout && System.monotonicMs() < untilMs else { return wait }
             // A library closed the pidfd by mistake. Open a new one, but do not close the old number, which may belong to another file by now.
@@ -55,14 +55,14 @@ final class ChildProcess {
         var status: Int32 = 0
         var result: Int32
         repeat { result = waitpid(pid, &status, 0) } while result < 0 && errno == EINTR
-        reaped = true
+        isReaped = true
         if result < 0 { return "ended in an unknown way" }
         let signal = status & 0x7F
         return signal == 0 ? "ended with exit code \(status >> 8 & 0xFF)" : "was killed by signal \(signal)"
     }
 
     /// Sends SIGTERM, waits up to `graceMs`, then sends SIGKILL to the process group.
-    func end(graceMs: UInt64) {
+    func terminate(graceMs: UInt64) {
         if graceMs > 0 {
             _ = ddb_signal_process(descriptor, SIGTERM)
             _ = wait(stop: nil, untilMs: System.monotonicMs() + graceMs)

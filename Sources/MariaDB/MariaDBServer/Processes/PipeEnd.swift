@@ -15,7 +15,7 @@ final class PipeEnd {
     }
 
     /// Creates a pipe with a capacity of `bytes`, if the kernel allows it.
-    static func pair(bytes: Int32) throws(MariaDBServerError) -> (reading: PipeEnd, writing: PipeEnd) {
+    static func makePipe(bytes: Int32) throws(MariaDBServerError) -> (reading: PipeEnd, writing: PipeEnd) {
         var ends: [Int32] = [-1, -1]
         try System.call("create", "a pipe") { ddb_pipe(&ends, bytes) }
         return (PipeEnd(ends[0]), PipeEnd(ends[1]))
@@ -24,28 +24,28 @@ final class PipeEnd {
     /// Affects only this end. The child's end stays blocking.
     func makeNonBlocking() { _ = fcntl(descriptor, F_SETFL, fcntl(descriptor, F_GETFL) | Int32(O_NONBLOCK)) }
 
-    enum Step: Equatable {
-        case moved(Int)
-        case over
-        case stop
+    enum TransferResult: Equatable {
+        case transferred(Int)
+        case otherEndClosed
+        case stopRequested
     }
 
     /// Reads the available bytes, waiting until there is at least one.
-    func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(MariaDBServerError) -> Step {
-        try move("read from", stop, POLLIN) { Glibc.read(descriptor, bytes.baseAddress, bytes.count) }
+    func read(into bytes: UnsafeMutableRawBufferPointer, stop: StopRequest) throws(MariaDBServerError) -> TransferResult {
+        try transfer("read from", stop, POLLIN) { Glibc.read(descriptor, bytes.baseAddress, bytes.count) }
     }
 
     /// Writes as many bytes as fit, waiting until at least one does.
-    func write(_ bytes: UnsafeRawBufferPointer, stop: StopRequest) throws(MariaDBServerError) -> Step {
-        try move("write to", stop, POLLOUT) { Glibc.write(descriptor, bytes.baseAddress, bytes.count) }
+    func write(_ bytes: UnsafeRawBufferPointer, stop: StopRequest) throws(MariaDBServerError) -> TransferResult {
+        try transfer("write to", stop, POLLOUT) { Glibc.write(descriptor, bytes.baseAddress, bytes.count) }
     }
 
-    private func move(_ trying: String, _ stop: StopRequest, _ events: Int32, _ body: () -> Int) throws(MariaDBServerError) -> Step {
+    private func transfer(_ trying: String, _ stop: StopRequest, _ events: Int32, _ body: () -> Int) throws(MariaDBServerError) -> TransferResult {
         while true {
-            if stop.isRequested { return .stop }
+            if stop.isRequested { return .stopRequested }
             let count = body()
-            if count > 0 { return .moved(count) }
-            if count == 0 || errno == EPIPE { return .over }
+            if count > 0 { return .transferred(count) }
+            if count == 0 || errno == EPIPE { return .otherEndClosed }
             guard errno == EAGAIN || errno == EINTR else { throw .system(trying: trying, path: "a pipe", code: errno) }
             var watched = [pollfd(fd: descriptor, events: Int16(events), revents: 0), pollfd(fd: stop.descriptor, events: Int16(POLLIN), revents: 0)]
             _ = poll(&watched, 2, -1)

@@ -6,24 +6,24 @@ enum ProgramSearch {
     private static let standardDirectories = ["/usr/sbin", "/usr/local/sbin", "/usr/libexec", "/usr/bin", "/usr/local/bin"]
     static let standardDirectoriesText = standardDirectories.dropLast().joined(separator: ", ") + " or " + (standardDirectories.last ?? "")
 
-    static func server(named: String?) throws(MariaDBServerError) -> String {
+    static func findServer(named: String?) throws(MariaDBServerError) -> String {
         try find(named.map { [$0] } ?? ["mariadbd", "mysqld"])
     }
 
-    static func installer(named: String?) throws(MariaDBServerError) -> String {
+    static func findInstaller(named: String?) throws(MariaDBServerError) -> String {
         try find(named.map { [$0] } ?? ["mariadb-install-db", "mysql_install_db"])
     }
 
     /// Finds mariadb-backup, which takes and prepares physical snapshots.
-    static func backup() throws(MariaDBServerError) -> String { try find(["mariadb-backup", "mariabackup"]) }
+    static func findMariaDBBackup() throws(MariaDBServerError) -> String { try find(["mariadb-backup", "mariabackup"]) }
 
     /// Finds mbstream, which unpacks a physical snapshot.
-    static func unpacker() throws(MariaDBServerError) -> String { try find(["mbstream"]) }
+    static func findMbstream() throws(MariaDBServerError) -> String { try find(["mbstream"]) }
 
-    static func dump() throws(MariaDBServerError) -> String { try find(["mariadb-dump", "mysqldump"]) }
+    static func findMariaDBDump() throws(MariaDBServerError) -> String { try find(["mariadb-dump", "mysqldump"]) }
 
     /// Finds the command-line client, which loads logical snapshots.
-    static func client() throws(MariaDBServerError) -> String { try find(["mariadb", "mysql"]) }
+    static func findClient() throws(MariaDBServerError) -> String { try find(["mariadb", "mysql"]) }
 
     /// Returns the path of the first name that is an executable file. A name with a slash is used as a path.
     private static func find(_ names: [String]) throws(MariaDBServerError) -> String {

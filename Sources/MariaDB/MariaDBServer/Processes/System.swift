@@ -40,7 +40,7 @@ enum System {
 
     /// Returns the entries of a directory except `.` and `..`, or none if it is unreadable.
     static func entries(of path: String) -> [String] {
-        (try? FileIO.names(in: path)) ?? []
+        (try? FileIO.entryNames(in: path)) ?? []
     }
 
     /// Returns the size of a file or a directory tree. Symbolic links are not followed, and unreadable entries count as 0.
@@ -72,7 +72,7 @@ enum System {
     }
 
     /// Writes a new file with mode 0600. An existing file is removed first, never overwritten in place.
-    static func writePrivate(_ path: String, _ text: String) throws(MariaDBServerError) {
+    static func writeOwnerOnlyFile(_ path: String, _ text: String) throws(MariaDBServerError) {
         try removeTree(path)
         let descriptor = try call("create", path) { open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0o600) }
         defer { close(descriptor) }
@@ -90,12 +90,12 @@ enum System {
 
     /// Starts writeback for all files in a directory tree and returns their number. This shortens the later sync, which also reports any
     /// errors.
-    static func beginSync(of directory: String) -> Int {
+    static func startWriteback(of directory: String) -> Int {
         var files = 0
         for name in entries(of: directory) {
             let path = directory + "/" + name
             if isDirectory(path) {
-                files += beginSync(of: path)
+                files += startWriteback(of: path)
             } else {
                 files += 1
                 let descriptor = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)

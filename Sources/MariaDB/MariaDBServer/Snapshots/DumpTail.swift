@@ -8,13 +8,13 @@ struct DumpTail {
         "--events", "--triggers", "--dump-history", "--hex-blob", "--quick", "--default-character-set=utf8mb4", "--max-allowed-packet=1G",
     ]
 
-    private static let bytesMax = 4096
+    private static let tailBytesMax = 4096
     private var bytes: [UInt8] = []
 
     mutating func append(_ piece: UnsafeRawBufferPointer) {
         // Avoid `suffix`, which iterates over the whole raw buffer.
-        bytes += piece[max(0, piece.count - Self.bytesMax)...]
-        if bytes.count > Self.bytesMax { bytes.removeFirst(bytes.count - Self.bytesMax) }
+        bytes += piece[max(0, piece.count - Self.tailBytesMax)...]
+        if bytes.count > Self.tailBytesMax { bytes.removeFirst(bytes.count - Self.tailBytesMax) }
     }
 
     /// Nil if the dump is incomplete or the database has no transactions. Only the last matching line is trusted, because no table data

@@ -10,58 +10,58 @@ package struct ExternalFiles: Sendable {
         case own
     }
 
-    private static let bytesMax = 256
+    private static let originFileBytesMax = 256
     let paths: ServerPaths
 
     /// `directory` is the absolute path of the node's data directory.
     package init(directory: String) throws(MariaDBServerError) { paths = try ServerPaths(directory: directory) }
 
     /// Returns nil if the origin is unknown, and throws if the file has unexpected content. No bit flip can turn one valid value into the other.
-    package func origin() throws(MariaDBServerError) -> Origin? {
-        guard System.exists(paths.origin) else { return nil }
-        let text = String(decoding: System.read(paths.origin, bytesMax: Self.bytesMax) ?? [], as: UTF8.self)
+    package func readOrigin() throws(MariaDBServerError) -> Origin? {
+        guard System.exists(paths.originFile) else { return nil }
+        let text = String(decoding: System.read(paths.originFile, bytesMax: Self.originFileBytesMax) ?? [], as: UTF8.self)
         guard text.last == "\n", let origin = Origin(rawValue: String(text.dropLast())) else {
             throw .snapshotUnusable(
-                "\(paths.origin) is damaged: write `cluster` to it if the external server's databases came from the cluster, else `own`, and restart"
+                "\(paths.originFile) is damaged: write `cluster` to it if the external server's databases came from the cluster, else `own`, and restart"
             )
         }
         return origin
     }
 
-    package func keep(_ origin: Origin) throws(MariaDBServerError) {
-        guard try origin != self.origin() else { return }
-        try System.writePrivate(paths.origin, "\(origin.rawValue)\n")
-        try System.syncFileSystem(of: paths.directory)
+    package func storeOrigin(_ origin: Origin) throws(MariaDBServerError) {
+        guard try origin != self.readOrigin() else { return }
+        try System.writeOwnerOnlyFile(paths.originFile, "\(origin.rawValue)\n")
+        try System.syncFileSystem(of: paths.nodeDirectory)
     }
 
     /// Records that the server's databases are incomplete until `completeLoad()`.
-    package func begin(_ position: Position) throws(MariaDBServerError) {
-        try keep(.cluster)
-        try PositionFile.write(paths.loading, position)
-        try System.syncFileSystem(of: paths.directory)
+    package func beginLoad(_ position: Position) throws(MariaDBServerError) {
+        try storeOrigin(.cluster)
+        try PositionFile.write(paths.loadMarkerFile, position)
+        try System.syncFileSystem(of: paths.nodeDirectory)
     }
 
     /// Returns the position of the snapshot whose load is pending or incomplete, or nil if there is none.
-    package func pending() throws(MariaDBServerError) -> Position? {
-        guard System.exists(paths.loading) else { return nil }
-        let position = try PositionFile.read(paths.loading)
-        guard System.exists(paths.spool) else {
-            throw .snapshotUnusable("\(paths.spool) is gone; remove \(paths.loading) and every database of the external server, and start again")
+    package func pendingLoadPosition() throws(MariaDBServerError) -> Position? {
+        guard System.exists(paths.loadMarkerFile) else { return nil }
+        let position = try PositionFile.read(paths.loadMarkerFile)
+        guard System.exists(paths.spoolFile) else {
+            throw .snapshotUnusable("\(paths.spoolFile) is gone; remove \(paths.loadMarkerFile) and every database of the external server, and start again")
         }
         return position
     }
 
     /// Call this once the server has durably stored the whole snapshot and its position.
-    package func accept() throws(MariaDBServerError) {
-        try System.removeTree(paths.loading)
-        try System.syncFileSystem(of: paths.directory)
-        try discard()
+    package func completeLoad() throws(MariaDBServerError) {
+        try System.removeTree(paths.loadMarkerFile)
+        try System.syncFileSystem(of: paths.nodeDirectory)
+        try discardSpool()
     }
 
     /// Removes the spool files, unless a load is pending.
-    package func discard() throws(MariaDBServerError) {
-        guard !System.exists(paths.loading) else { return }
-        try System.removeTree(paths.spooling)
-        try System.removeTree(paths.spool)
+    package func discardSpool() throws(MariaDBServerError) {
+        guard !System.exists(paths.loadMarkerFile) else { return }
+        try System.removeTree(paths.partialSpoolFile)
+        try System.removeTree(paths.spoolFile)
     }
 }

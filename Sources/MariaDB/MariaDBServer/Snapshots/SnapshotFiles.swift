@@ -18,85 +18,85 @@ package struct SnapshotFiles: Sendable {
     /// `directory` is the absolute path of the node's data directory.
     package init(directory: String) throws(MariaDBServerError) { paths = try ServerPaths(directory: directory) }
 
-    private var marker: String { paths.data + "/" + Self.markerName }
+    private var markerPath: String { paths.dataDirectory + "/" + Self.markerName }
 
     /// Restores a consistent state after a crash. No server may be running on the files and no snapshot may be in progress.
-    func recover() throws(MariaDBServerError) {
-        try System.removeTree(paths.receiving)
-        try System.removeTree(paths.copying)
-        guard System.exists(paths.before) else { return }
-        if !System.exists(paths.data) {
+    func recoverAfterCrash() throws(MariaDBServerError) {
+        try System.removeTree(paths.incomingSnapshotDirectory)
+        try System.removeTree(paths.snapshotWorkDirectory)
+        guard System.exists(paths.replacedDataDirectory) else { return }
+        if !System.exists(paths.dataDirectory) {
             // The crash happened between the two renames in `installIncoming()`.
-            try System.call("rename", paths.before) { rename(paths.before, paths.data) }
-            try System.syncFileSystem(of: paths.directory)
-        } else if !System.exists(marker) {
-            try System.removeTree(paths.before)
+            try System.call("rename", paths.replacedDataDirectory) { rename(paths.replacedDataDirectory, paths.dataDirectory) }
+            try System.syncFileSystem(of: paths.nodeDirectory)
+        } else if !System.exists(markerPath) {
+            try System.removeTree(paths.replacedDataDirectory)
         }
     }
 
-    func prepare() throws(MariaDBServerError) {
-        try System.removeTree(paths.receiving)
-        try System.makeDirectory(paths.receiving)
+    func createIncomingDirectory() throws(MariaDBServerError) {
+        try System.removeTree(paths.incomingSnapshotDirectory)
+        try System.makeDirectory(paths.incomingSnapshotDirectory)
     }
 
-    package func discard() throws(MariaDBServerError) { try System.removeTree(paths.receiving) }
+    package func discardIncoming() throws(MariaDBServerError) { try System.removeTree(paths.incomingSnapshotDirectory) }
 
     /// Removes the files specific to the source server, writes the position marker and syncs the snapshot to disk.
-    func finish(_ position: Position) throws(MariaDBServerError) {
-        for name in System.entries(of: paths.receiving) where Self.isForeign(name) {
-            let path = paths.receiving + "/" + name
+    func finalizeIncoming(_ position: Position) throws(MariaDBServerError) {
+        for name in System.entries(of: paths.incomingSnapshotDirectory) where Self.isSourceServerFile(name) {
+            let path = paths.incomingSnapshotDirectory + "/" + name
             // A directory is a user's database, whatever its name.
             if !System.isDirectory(path) { try System.removeTree(path) }
         }
-        try PositionFile.write(paths.receiving + "/" + Self.markerName, position)
-        try System.syncFileSystem(of: paths.receiving)
+        try PositionFile.write(paths.incomingSnapshotDirectory + "/" + Self.markerName, position)
+        try System.syncFileSystem(of: paths.incomingSnapshotDirectory)
     }
 
     /// Matches the source server's logs, positions and identity files, and the metadata that mariadb-backup leaves.
-    private static func isForeign(_ name: String) -> Bool {
+    private static func isSourceServerFile(_ name: String) -> Bool {
         ["binlog.", "relay", "master", "multi-master", "xtrabackup_", "mariadb_backup_", "backup-my.cnf", "auto.cnf", "tc.log", "mariadb.pid"]
             .contains { name.hasPrefix($0) }
     }
 
     /// Replaces the database's files with the complete snapshot and keeps the old ones. The server must be stopped.
-    package func swap() throws(MariaDBServerError) {
+    package func installIncoming() throws(MariaDBServerError) {
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        guard System.exists(paths.receiving + "/" + Self.markerName) else { throw .snapshotUnusable("it is incomplete") }
-        try System.removeTree(paths.before)
-        if System.exists(paths.data) { try System.call("rename", paths.data) { rename(paths.data, paths.before) } }
-        try System.call("rename", paths.receiving) { rename(paths.receiving, paths.data) }
-        try System.syncFileSystem(of: paths.directory)
+        guard System.exists(paths.incomingSnapshotDirectory + "/" + Self.markerName) else { throw .snapshotUnusable("it is incomplete") }
+        try System.removeTree(paths.replacedDataDirectory)
+        if System.exists(paths.dataDirectory) { try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.replacedDataDirectory) } }
+        try System.call("rename", paths.incomingSnapshotDirectory) { rename(paths.incomingSnapshotDirectory, paths.dataDirectory) }
+        try System.syncFileSystem(of: paths.nodeDirectory)
     }
 
     /// Removes the snapshot's files and restores the previous ones. The server must be stopped.
-    package func undo() throws(MariaDBServerError) {
+    package func undoInstall() throws(MariaDBServerError) {
         let lock = try DirectoryLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        guard System.exists(marker) else { return }
+        guard System.exists(markerPath) else { return }
         // Rename before deleting, so that partly deleted files never look like a database.
-        try System.removeTree(paths.receiving)
-        try System.call("rename", paths.data) { rename(paths.data, paths.receiving) }
-        if System.exists(paths.before) { try System.call("rename", paths.before) { rename(paths.before, paths.data) } }
-        try System.syncFileSystem(of: paths.directory)
-        try System.removeTree(paths.receiving)
+        try System.removeTree(paths.incomingSnapshotDirectory)
+        try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.incomingSnapshotDirectory) }
+        if System.exists(paths.replacedDataDirectory) { try System.call("rename", paths.replacedDataDirectory) { rename(paths.replacedDataDirectory, paths.dataDirectory) } }
+        try System.syncFileSystem(of: paths.nodeDirectory)
+        try System.removeTree(paths.incomingSnapshotDirectory)
     }
 
     /// Returns the position of an installed snapshot that has not been accepted yet, or nil if there is none.
-    package func pending() throws(MariaDBServerError) -> Position? {
-        guard System.exists(marker) else { return nil }
-        return try PositionFile.read(marker)
+    package func pendingPosition() throws(MariaDBServerError) -> Position? {
+        guard System.exists(markerPath) else { return nil }
+        return try PositionFile.read(markerPath)
     }
 
     /// Removes the marker. Call it once the server runs on the snapshot and has durably stored its position.
-    package func accept() throws(MariaDBServerError) {
-        try System.removeTree(marker)
-        try System.syncFileSystem(of: paths.directory)
+    package func acceptInstalled() throws(MariaDBServerError) {
+        try System.removeTree(markerPath)
+        try System.syncFileSystem(of: paths.nodeDirectory)
     }
 
     /// Removes the files that an accepted snapshot replaced. This can be slow.
     package func removeReplaced() throws(MariaDBServerError) {
-        guard !System.exists(marker) else { return }
-        try System.removeTree(paths.before)
+        guard !System.exists(markerPath) else { return }
+        try System.removeTree(paths.replacedDataDirectory)
     }
 }

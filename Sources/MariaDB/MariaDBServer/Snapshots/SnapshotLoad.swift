@@ -4,26 +4,26 @@ import SystemIO
 /// Loads a spooled logical snapshot into a server with the command-line client and binary logging disabled. Call `start()` once.
 /// `cancel()`, or releasing the instance, kills the client. All work runs on a dedicated thread.
 package final class SnapshotLoad: Sendable {
-    private let directory: String
+    private let dataDirectory: String
     private let login: ServerLogin
     private let onEnd: @Sendable (MariaDBServerError?) -> Void
-    private let stop = StopRequest()
+    private let stopRequest = StopRequest()
 
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEnd: called on the load's thread with the error, or nil on success. Not called after `cancel()`.
     package init(directory: String, _ login: ServerLogin, onEnd: @escaping @Sendable (MariaDBServerError?) -> Void) {
-        self.directory = directory
+        self.dataDirectory = directory
         self.login = login
         self.onEnd = onEnd
     }
 
-    deinit { stop.make() }
+    deinit { stopRequest.signal() }
 
-    package func cancel() { stop.make() }
+    package func cancel() { stopRequest.signal() }
 
     package func start() {
-        let (directory, login, stop, onEnd) = (directory, login, stop, onEnd)
+        let (directory, login, stop, onEnd) = (dataDirectory, login, stopRequest, onEnd)
         SystemThread.run(failed: { onEnd($0) }) { () throws(MariaDBServerError) in
             if try Self.run(directory, login, stop) { onEnd(nil) }
         }
@@ -32,30 +32,30 @@ package final class SnapshotLoad: Sendable {
     /// Returns false if a stop was requested.
     private static func run(_ directory: String, _ login: ServerLogin, _ stop: StopRequest) throws(MariaDBServerError) -> Bool {
         let paths = try ServerPaths(directory: directory)
-        let program = try ProgramSearch.client()
+        let program = try ProgramSearch.findClient()
         let lock = try SnapshotLock(paths)
         defer { withExtendedLifetime(lock) {} }
-        try System.removeTree(paths.copying)
-        try System.makeDirectory(paths.copying)
-        defer { try? System.removeTree(paths.copying) }
-        let file = paths.copying + "/login.cnf"
-        try System.writePrivate(file, try login.file())
-        try System.removeTree(paths.snapshotLog)
-        let log = try ServerLog(path: paths.snapshotLog)
-        let input = PipeEnd(try System.call("open", paths.spool) { open(paths.spool, O_RDONLY | O_CLOEXEC) })
+        try System.removeTree(paths.snapshotWorkDirectory)
+        try System.makeDirectory(paths.snapshotWorkDirectory)
+        defer { try? System.removeTree(paths.snapshotWorkDirectory) }
+        let file = paths.snapshotWorkDirectory + "/login.cnf"
+        try System.writeOwnerOnlyFile(file, try login.optionFileText())
+        try System.removeTree(paths.snapshotLogFile)
+        let log = try ServerLog(path: paths.snapshotLogFile)
+        let input = PipeEnd(try System.call("open", paths.spoolFile) { open(paths.spoolFile, O_RDONLY | O_CLOEXEC) })
         let child = try ChildProcess(
             program,
             [
                 "--defaults-file=\(file)", "--batch", "--binary-mode", "--skip-reconnect", "--max-allowed-packet=1G",
                 "--default-character-set=utf8mb4", "--init-command=SET SESSION sql_log_bin=0, max_statement_time=0",
-            ], in: paths.copying, input: input.descriptor, log: log)
+            ], in: paths.snapshotWorkDirectory, input: input.descriptor, log: log)
         input.close()
         guard child.wait(stop: stop, untilMs: .max) == .exit else {
-            child.end(graceMs: 0)
+            child.terminate(graceMs: 0)
             return false
         }
         let how = child.reap()
-        guard how == ChildProcess.success else { throw .snapshotFailed(program: "mariadb", how: how, lastLogLines: log.lastLines()) }
+        guard how == ChildProcess.successDescription else { throw .snapshotFailed(program: "mariadb", how: how, lastLogLines: log.lastLines()) }
         return true
     }
 }

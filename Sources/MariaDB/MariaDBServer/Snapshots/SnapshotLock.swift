@@ -7,10 +7,10 @@ final class SnapshotLock {
 
     /// Blocks until the previous holder has finished.
     init(_ paths: ServerPaths) throws(MariaDBServerError) {
-        try System.makeDirectory(paths.directory)
-        let descriptor = try System.call("open", paths.snapshotLock) { open(paths.snapshotLock, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
+        try System.makeDirectory(paths.nodeDirectory)
+        let descriptor = try System.call("open", paths.snapshotLockFile) { open(paths.snapshotLockFile, O_RDWR | O_CREAT | O_CLOEXEC, 0o600) }
         self.descriptor = descriptor
-        try System.call("lock", paths.snapshotLock) { flock(descriptor, LOCK_EX) }
+        try System.call("lock", paths.snapshotLockFile) { flock(descriptor, LOCK_EX) }
     }
 
     deinit { close(descriptor) }

@@ -3,8 +3,8 @@ import ClusterModel
 /// Parses the output of mariadb-backup.
 enum SnapshotLog {
     /// Throws unless the program exited successfully and logged its completion.
-    static func check(_ log: ServerLog, program: String, how: String) throws(MariaDBServerError) {
-        guard how == ChildProcess.success, log.lastLinesUnredacted().contains(where: { $0.hasSuffix("completed OK!") }) else {
+    static func verifyCompleted(_ log: ServerLog, program: String, how: String) throws(MariaDBServerError) {
+        guard how == ChildProcess.successDescription, log.lastLinesUnredacted().contains(where: { $0.hasSuffix("completed OK!") }) else {
             throw .snapshotFailed(program: program, how: how, lastLogLines: log.lastLines())
         }
     }

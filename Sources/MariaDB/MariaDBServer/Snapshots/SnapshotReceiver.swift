@@ -2,7 +2,7 @@
 package protocol SnapshotReceiver: Sendable {
     /// Must be called once, before the other methods.
     func start()
-    func give(_ piece: [UInt8])
+    func receive(_ piece: [UInt8])
     /// Ends the stream, which must match `summary`.
     func finish(_ summary: SnapshotSummary)
     /// Aborts and removes the received data, unless `ready` was already reported.

@@ -11,7 +11,7 @@ import SystemIO
 package final class SnapshotRestore: Sendable {
     package enum Event: Sendable, Equatable {
         /// The total so far, counted from the start of the stream.
-        case taken(UInt64)
+        case consumedBytes(UInt64)
         /// The stream is unpacked and verified, and `mariadb-backup --prepare` is running.
         case preparing
         /// The snapshot is complete and durable.
@@ -25,57 +25,57 @@ package final class SnapshotRestore: Sendable {
         case finish(SnapshotSummary)
     }
 
-    private static let pipeBytes: Int32 = 1 << 20
+    private static let pipeCapacityBytes: Int32 = 1 << 20
     /// The number of bytes after which writeback is started. Otherwise the kernel would start much later, and the final sync would wait for all
     /// the data. The interval grows with the number of files, because each round visits all of them.
-    private static let writeOutBytes: UInt64 = 64 << 20
-    private static let writeOutBytesPerFile: UInt64 = 64 << 10
+    private static let writebackIntervalBytes: UInt64 = 64 << 20
+    private static let writebackBytesPerFile: UInt64 = 64 << 10
 
-    private let directory: String
+    private let dataDirectory: String
     private let digest: any StreamDigest
     private let onEvent: @Sendable (Event) -> Void
-    private let stop = StopRequest()
+    private let stopRequest = StopRequest()
     private let inbox = Inbox()
 
     private final class Inbox: Sendable {
         let commands = Mutex<[Command]>([])
-        let signal = CancellableSemaphore()
+        let commandAvailable = CancellableSemaphore()
     }
 
     /// - Parameters:
     ///   - directory: the absolute path of the node's data directory.
     ///   - onEvent: called on the restore's thread. It must not block.
     package init(directory: String, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
-        self.directory = directory
+        self.dataDirectory = directory
         self.digest = digest
         self.onEvent = onEvent
     }
 
-    deinit { stop.make() }
+    deinit { stopRequest.signal() }
 
     package func start() {
-        let (directory, digest, stop, inbox, onEvent) = (directory, digest, stop, inbox, onEvent)
+        let (directory, digest, stop, inbox, onEvent) = (dataDirectory, digest, stopRequest, inbox, onEvent)
         SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(MariaDBServerError) in
-            try Work(files: try SnapshotFiles(directory: directory), digest: digest, stop: stop, inbox: inbox, report: onEvent).run()
+            try RestoreTask(files: try SnapshotFiles(directory: directory), digest: digest, stopRequest: stop, inbox: inbox, report: onEvent).run()
         }
     }
 
-    package func give(_ piece: [UInt8]) { send(.piece(piece)) }
+    package func receive(_ piece: [UInt8]) { send(.piece(piece)) }
 
     package func finish(_ summary: SnapshotSummary) { send(.finish(summary)) }
 
-    package func cancel() { stop.make() }
+    package func cancel() { stopRequest.signal() }
 
     private func send(_ command: Command) {
         inbox.commands.withLock { $0.append(command) }
-        inbox.signal.make()
+        inbox.commandAvailable.signal()
     }
 
     /// The steps of one restore, which run on its thread.
-    private struct Work {
+    private struct RestoreTask {
         let files: SnapshotFiles
         let digest: any StreamDigest
-        let stop: StopRequest
+        let stopRequest: StopRequest
         let inbox: Inbox
         let report: (Event) -> Void
 
@@ -83,11 +83,11 @@ package final class SnapshotRestore: Sendable {
             let lock = try SnapshotLock(paths)
             defer { withExtendedLifetime(lock) {} }
             do throws(MariaDBServerError) {
-                try files.prepare()
-                guard let summary = try unpack(), try makeConsistent(summary) else { return try files.discard() }
+                try files.createIncomingDirectory()
+                guard let summary = try unpack(), try prepareBackup(summary) else { return try files.discardIncoming() }
                 report(.ready(summary.position))
             } catch {
-                try? files.discard()
+                try? files.discardIncoming()
                 throw error
             }
         }
@@ -96,40 +96,40 @@ package final class SnapshotRestore: Sendable {
 
         /// Returns nil if a stop was requested.
         private func unpack() throws(MariaDBServerError) -> SnapshotSummary? {
-            let program = try ProgramSearch.unpacker()
+            let program = try ProgramSearch.findMbstream()
             // Fail before the transfer if mariadb-backup is missing.
-            _ = try ProgramSearch.backup()
-            let log = try newLog()
-            let pipe = try PipeEnd.pair(bytes: SnapshotRestore.pipeBytes)
+            _ = try ProgramSearch.findMariaDBBackup()
+            let log = try openFreshLog()
+            let pipe = try PipeEnd.makePipe(bytes: SnapshotRestore.pipeCapacityBytes)
             let child = try ChildProcess(
-                program, ["-x", "-C", paths.receiving], in: paths.receiving, input: pipe.reading.descriptor, log: log)
+                program, ["-x", "-C", paths.incomingSnapshotDirectory], in: paths.incomingSnapshotDirectory, input: pipe.reading.descriptor, log: log)
             pipe.reading.close()
             pipe.writing.makeNonBlocking()
-            guard let (claimed, found) = try feed(pipe.writing, child, log) else {
-                child.end(graceMs: 0)
+            guard let (claimed, found) = try feedStream(pipe.writing, child, log) else {
+                child.terminate(graceMs: 0)
                 return nil
             }
             pipe.writing.close()
-            guard child.wait(stop: stop, untilMs: .max) == .exit else {
-                child.end(graceMs: 0)
+            guard child.wait(stop: stopRequest, untilMs: .max) == .exit else {
+                child.terminate(graceMs: 0)
                 return nil
             }
             let how = child.reap()
-            guard how == ChildProcess.success else { throw .snapshotFailed(program: "mbstream", how: how, lastLogLines: log.lastLines()) }
-            try claimed.check(bytes: found, digest)
+            guard how == ChildProcess.successDescription else { throw .snapshotFailed(program: "mbstream", how: how, lastLogLines: log.lastLines()) }
+            try claimed.verifyReceived(bytes: found, digest)
             return claimed
         }
 
-        private func newLog() throws(MariaDBServerError) -> ServerLog {
-            try System.removeTree(paths.snapshotLog)
-            return try ServerLog(path: paths.snapshotLog)
+        private func openFreshLog() throws(MariaDBServerError) -> ServerLog {
+            try System.removeTree(paths.snapshotLogFile)
+            return try ServerLog(path: paths.snapshotLogFile)
         }
 
         /// Writes the pieces to the pipe until the stream ends. Returns nil if a stop was requested.
-        private func feed(_ pipe: PipeEnd, _ child: ChildProcess, _ log: ServerLog) throws(MariaDBServerError) -> (SnapshotSummary, UInt64)? {
+        private func feedStream(_ pipe: PipeEnd, _ child: ChildProcess, _ log: ServerLog) throws(MariaDBServerError) -> (SnapshotSummary, UInt64)? {
             var taken: UInt64 = 0
-            var writesOutAt = SnapshotRestore.writeOutBytes
-            while inbox.signal.take(orStop: stop) {
+            var writesOutAt = SnapshotRestore.writebackIntervalBytes
+            while inbox.commandAvailable.wait(orStop: stopRequest) {
                 guard let command = inbox.commands.withLock({ $0.isEmpty ? nil : $0.removeFirst() }) else { continue }
                 switch command {
                 case .finish(let summary): return (summary, taken)
@@ -137,10 +137,10 @@ package final class SnapshotRestore: Sendable {
                     guard try write(piece, pipe, child, log) else { return nil }
                     taken += UInt64(piece.count)
                     if taken >= writesOutAt {
-                        let files = UInt64(System.beginSync(of: paths.receiving))
-                        writesOutAt = taken + max(SnapshotRestore.writeOutBytes, files * SnapshotRestore.writeOutBytesPerFile)
+                        let files = UInt64(System.startWriteback(of: paths.incomingSnapshotDirectory))
+                        writesOutAt = taken + max(SnapshotRestore.writebackIntervalBytes, files * SnapshotRestore.writebackBytesPerFile)
                     }
-                    report(.taken(taken))
+                    report(.consumedBytes(taken))
                 }
             }
             return nil
@@ -152,10 +152,10 @@ package final class SnapshotRestore: Sendable {
                     digest.update(bytes)
                     var written = 0
                     while written < bytes.count {
-                        switch try pipe.write(UnsafeRawBufferPointer(rebasing: bytes[written...]), stop: stop) {
-                        case .moved(let count): written += count
-                        case .stop: return false
-                        case .over: throw .snapshotFailed(program: "mbstream", how: child.reap(), lastLogLines: log.lastLines())
+                        switch try pipe.write(UnsafeRawBufferPointer(rebasing: bytes[written...]), stop: stopRequest) {
+                        case .transferred(let count): written += count
+                        case .stopRequested: return false
+                        case .otherEndClosed: throw .snapshotFailed(program: "mbstream", how: child.reap(), lastLogLines: log.lastLines())
                         }
                     }
                     return true
@@ -165,29 +165,29 @@ package final class SnapshotRestore: Sendable {
         }
 
         /// Runs `mariadb-backup --prepare`. Returns false if a stop was requested.
-        private func makeConsistent(_ summary: SnapshotSummary) throws(MariaDBServerError) -> Bool {
+        private func prepareBackup(_ summary: SnapshotSummary) throws(MariaDBServerError) -> Bool {
             report(.preparing)
-            let log = try newLog()
+            let log = try openFreshLog()
             let child = try ChildProcess(
-                try ProgramSearch.backup(),
+                try ProgramSearch.findMariaDBBackup(),
                 // The snapshot's own option file specifies the page size and the layout of the system tablespace.
-                ["--defaults-file=\(paths.receiving)/backup-my.cnf", "--prepare", "--target-dir=\(paths.receiving)", "--tmpdir=\(paths.receiving)"],
-                in: paths.receiving, log: log)
-            guard child.wait(stop: stop, untilMs: .max) == .exit else {
-                child.end(graceMs: 0)
+                ["--defaults-file=\(paths.incomingSnapshotDirectory)/backup-my.cnf", "--prepare", "--target-dir=\(paths.incomingSnapshotDirectory)", "--tmpdir=\(paths.incomingSnapshotDirectory)"],
+                in: paths.incomingSnapshotDirectory, log: log)
+            guard child.wait(stop: stopRequest, untilMs: .max) == .exit else {
+                child.terminate(graceMs: 0)
                 return false
             }
-            try SnapshotLog.check(log, program: "mariadb-backup --prepare", how: child.reap())
+            try SnapshotLog.verifyCompleted(log, program: "mariadb-backup --prepare", how: child.reap())
             // MariaDB 11.1 renamed the file.
             let file = ["mariadb_backup_binlog_info", "xtrabackup_binlog_info"].lazy.compactMap {
-                System.read("\(paths.receiving)/\($0)", bytesMax: 4096)
+                System.read("\(paths.incomingSnapshotDirectory)/\($0)", bytesMax: 4096)
             }.first
             guard let position = SnapshotLog.position(info: String(decoding: file ?? [], as: UTF8.self)) else {
                 throw .snapshotUnusable("mariadb-backup left no binlog position in it")
             }
             guard position == summary.position else { throw .snapshotUnusable("it is at \(position), not at \(summary.position)") }
-            try files.finish(position)
-            return !stop.isRequested
+            try files.finalizeIncoming(position)
+            return !stopRequest.isRequested
         }
     }
 }

@@ -13,17 +13,17 @@ package struct SnapshotSourceOptions: Sendable {
     }
 
     /// The absolute path of the node's data directory.
-    package var directory: String
+    package var dataDirectory: String
     /// An account with all privileges.
     package var login: ServerLogin
     package var kind = Kind.physical
     /// A replica's position is exact only while it applies nothing. If true, mariadb-backup stops the apply thread and restarts it at the end.
     package var isReplica = false
     /// The number of files that are copied concurrently.
-    package var parallel = 2
+    package var copyThreadCount = 2
 
     package init(directory: String, login: ServerLogin) {
-        self.directory = directory
+        self.dataDirectory = directory
         self.login = login
     }
 }
@@ -45,13 +45,13 @@ package final class SnapshotSource: Sendable {
     }
 
     package static let pieceBytesMax = 256 << 10
-    private static let pipeBytes: Int32 = 1 << 20
+    private static let pipeCapacityBytes: Int32 = 1 << 20
 
     private let options: SnapshotSourceOptions
     private let digest: any StreamDigest
     private let onEvent: @Sendable (Event) -> Void
-    private let stop = StopRequest()
-    private let asked = CancellableSemaphore()
+    private let stopRequest = StopRequest()
+    private let pieceRequests = CancellableSemaphore()
 
     /// - Parameter onEvent: called on the source's thread. It must not block.
     package init(_ options: SnapshotSourceOptions, digest: any StreamDigest, onEvent: @escaping @Sendable (Event) -> Void) {
@@ -60,12 +60,12 @@ package final class SnapshotSource: Sendable {
         self.onEvent = onEvent
     }
 
-    deinit { stop.make() }
+    deinit { stopRequest.signal() }
 
     /// Estimates a physical snapshot's size from the table and system files, excluding the redo log that is written during the copy.
     /// Returns nil for a logical snapshot. It visits every file, so it must not run on an event loop.
     package static func expectedBytes(_ options: SnapshotSourceOptions) -> UInt64? {
-        guard options.kind == .physical, let data = try? ServerPaths(directory: options.directory).data else { return nil }
+        guard options.kind == .physical, let data = try? ServerPaths(directory: options.dataDirectory).dataDirectory else { return nil }
         return System.entries(of: data).reduce(0) { sum, name in
             let isCopied = System.isDirectory(data + "/" + name) || ["ibdata", "undo", "aria_log"].contains { name.hasPrefix($0) }
             return sum + (isCopied ? System.treeBytes(data + "/" + name) : 0)
@@ -74,86 +74,86 @@ package final class SnapshotSource: Sendable {
 
     /// Starts the snapshot. Call it once.
     package func start() {
-        let (options, digest, stop, asked, onEvent) = (options, digest, stop, asked, onEvent)
+        let (options, digest, stop, asked, onEvent) = (options, digest, stopRequest, pieceRequests, onEvent)
         SystemThread.run(failed: { onEvent(.failed($0)) }) { () throws(MariaDBServerError) in
-            try SnapshotCopy(options: options, digest: digest, stop: stop, asked: asked, report: onEvent).run()
+            try SnapshotCopy(options: options, digest: digest, stopRequest: stop, pieceRequests: asked, report: onEvent).run()
         }
     }
 
-    package func next() { asked.make() }
+    package func requestNextPiece() { pieceRequests.signal() }
 
     /// Aborts the snapshot. An event that is already in flight may still be reported.
-    package func cancel() { stop.make() }
+    package func cancel() { stopRequest.signal() }
 
     /// The steps of one snapshot, which run on its thread.
     private struct SnapshotCopy {
         let options: SnapshotSourceOptions
         let digest: any StreamDigest
-        let stop: StopRequest
-        let asked: CancellableSemaphore
+        let stopRequest: StopRequest
+        let pieceRequests: CancellableSemaphore
         let report: (Event) -> Void
 
         func run() throws(MariaDBServerError) {
-            let paths = try ServerPaths(directory: options.directory)
-            let program = try options.kind == .physical ? ProgramSearch.backup() : ProgramSearch.dump()
+            let paths = try ServerPaths(directory: options.dataDirectory)
+            let program = try options.kind == .physical ? ProgramSearch.findMariaDBBackup() : ProgramSearch.findMariaDBDump()
             let lock = try SnapshotLock(paths)
             defer { withExtendedLifetime(lock) {} }
-            try System.removeTree(paths.copying)
-            try System.makeDirectory(paths.copying)
-            defer { try? System.removeTree(paths.copying) }
-            let login = paths.copying + "/login.cnf"
+            try System.removeTree(paths.snapshotWorkDirectory)
+            try System.makeDirectory(paths.snapshotWorkDirectory)
+            defer { try? System.removeTree(paths.snapshotWorkDirectory) }
+            let login = paths.snapshotWorkDirectory + "/login.cnf"
             // The password goes in a file because every local user can read a command line.
-            try System.writePrivate(login, try options.login.file())
-            try System.removeTree(paths.snapshotLog)
-            let log = try ServerLog(path: paths.snapshotLog)
-            let pipe = try PipeEnd.pair(bytes: SnapshotSource.pipeBytes)
+            try System.writeOwnerOnlyFile(login, try options.login.optionFileText())
+            try System.removeTree(paths.snapshotLogFile)
+            let log = try ServerLog(path: paths.snapshotLogFile)
+            let pipe = try PipeEnd.makePipe(bytes: SnapshotSource.pipeCapacityBytes)
             let child = try ChildProcess(
-                program, arguments(paths, login), in: paths.copying, output: pipe.writing.descriptor, log: log)
+                program, arguments(paths, login), in: paths.snapshotWorkDirectory, output: pipe.writing.descriptor, log: log)
             pipe.writing.close()
             pipe.reading.makeNonBlocking()
             var tail = DumpTail()
-            guard let bytes = try pass(pipe.reading, &tail) else { return child.end(graceMs: 0) }
+            guard let bytes = try streamPieces(pipe.reading, &tail) else { return child.terminate(graceMs: 0) }
             let how = child.reap()
             let position = try options.kind == .physical ? backupPosition(log, how) : dumpPosition(log, how, tail)
-            report(.finished(SnapshotSummary(bytes: bytes, digest: digest.value(), position: position)))
+            report(.finished(SnapshotSummary(bytes: bytes, digest: digest.digest(), position: position)))
         }
 
         private func arguments(_ paths: ServerPaths, _ login: String) -> [String] {
             switch options.kind {
             case .physical:
                 [
-                    "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.parallel)", "--target-dir=\(paths.copying)",
-                    "--tmpdir=\(paths.copying)",
+                    "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.copyThreadCount)", "--target-dir=\(paths.snapshotWorkDirectory)",
+                    "--tmpdir=\(paths.snapshotWorkDirectory)",
                 ] + (options.isReplica ? ["--safe-slave-backup"] : [])
             case .logical: ["--defaults-file=\(login)"] + DumpTail.dumpArguments
             }
         }
 
         private func backupPosition(_ log: ServerLog, _ how: String) throws(MariaDBServerError) -> Position {
-            try SnapshotLog.check(log, program: "mariadb-backup --backup", how: how)
+            try SnapshotLog.verifyCompleted(log, program: "mariadb-backup --backup", how: how)
             guard let position = SnapshotLog.position(log) else { throw .snapshotUnusable("mariadb-backup reported no binlog position") }
             return position
         }
 
         private func dumpPosition(_ log: ServerLog, _ how: String, _ tail: DumpTail) throws(MariaDBServerError) -> Position {
-            guard how == ChildProcess.success else { throw .snapshotFailed(program: "mariadb-dump", how: how, lastLogLines: log.lastLines()) }
+            guard how == ChildProcess.successDescription else { throw .snapshotFailed(program: "mariadb-dump", how: how, lastLogLines: log.lastLines()) }
             guard let position = tail.position else { throw .snapshotUnusable("mariadb-dump's output lacks the position or the completion marker") }
             return position
         }
 
         /// Reports the stream in pieces and returns its length, or nil if a stop was requested.
-        private func pass(_ pipe: PipeEnd, _ tail: inout DumpTail) throws(MariaDBServerError) -> UInt64? {
+        private func streamPieces(_ pipe: PipeEnd, _ tail: inout DumpTail) throws(MariaDBServerError) -> UInt64? {
             var total: UInt64 = 0
             let buffer = UnsafeMutableRawBufferPointer.allocate(byteCount: SnapshotSource.pieceBytesMax, alignment: 16)
             defer { buffer.deallocate() }
-            while asked.take(orStop: stop) {
+            while pieceRequests.wait(orStop: stopRequest) {
                 var filled = 0
                 var isOver = false
                 fill: while filled < buffer.count {
-                    switch try pipe.read(into: UnsafeMutableRawBufferPointer(rebasing: buffer[filled...]), stop: stop) {
-                    case .moved(let count): filled += count
-                    case .stop: return nil
-                    case .over:
+                    switch try pipe.read(into: UnsafeMutableRawBufferPointer(rebasing: buffer[filled...]), stop: stopRequest) {
+                    case .transferred(let count): filled += count
+                    case .stopRequested: return nil
+                    case .otherEndClosed:
                         isOver = true
                         break fill
                     }

@@ -4,7 +4,7 @@ package import ClusterModel
 package protocol StreamDigest: AnyObject, Sendable {
     func update(_ bytes: UnsafeRawBufferPointer)
     /// Returns the digest of all the input. Call it once.
-    func value() -> [UInt8]
+    func digest() -> [UInt8]
 }
 
 /// The data with which a receiver verifies a complete snapshot.
@@ -23,9 +23,9 @@ package struct SnapshotSummary: Sendable, Equatable {
     }
 
     /// Throws if the received stream's length or digest differs from the sender's.
-    func check(bytes found: UInt64, _ digest: any StreamDigest) throws(MariaDBServerError) {
+    func verifyReceived(bytes found: UInt64, _ digest: any StreamDigest) throws(MariaDBServerError) {
         guard bytes == found else { throw .snapshotUnusable("received \(found) of \(bytes) bytes") }
-        guard !self.digest.isEmpty, self.digest == digest.value() else {
+        guard !self.digest.isEmpty, self.digest == digest.digest() else {
             throw .snapshotUnusable("its digest does not match the sender's")
         }
     }

@@ -18,12 +18,12 @@ import Telemetry
 @LoopActor final class ClusterAdmin: AdminHandler {
     private(set) var switchover: Switchover? { didSet { node.clients.nodeChanged() } }
     private(set) var promotion: ManualPromotion?
-    let pause: FailoverPause
+    let failoverPause: FailoverPause
     private unowned let node: Node
     /// The running verifications, by client number.
     private var verifications: [UInt64: VerifyRun] = [:]
 
-    init(_ node: Node) { (self.node, pause) = (node, FailoverPause(node)) }
+    init(_ node: Node) { (self.node, failoverPause) = (node, FailoverPause(node)) }
 
     private var context: NodeContext { node.context }
 
@@ -32,19 +32,19 @@ import Telemetry
     func perform(_ command: AdminCommand, client: UInt64, done: @escaping Done) {
         do throws(ReplyError) {
             switch command {
-            case .status: done(.success(.status(node.reporter.status)))
-            case .nodes: done(.success(.nodes(node.roles.nodes(), replicas: node.clients.common.replicas.all)))
+            case .status: done(.success(.status(node.reporter.statusFields)))
+            case .nodes: done(.success(.nodes(node.roles.nodes(), replicas: node.clients.sharedState.replicas.sortedByServerID)))
             case .events:
-                done(.success(.table(AdminTable(["time", "event", "details"], AuditLog.node.last.map { [$0.time, $0.what, $0.details] }))))
-            case .digests: node.observer.digests.get { done(.success(.table(AdminTable(["node"] + DigestTable.columns, $0)))) }
-            case .sessions: node.observer.sessions.get { done(.success(.table(AdminTable(["node"] + SessionRow.columns, $0)))) }
+                done(.success(.table(AdminTable(["time", "event", "details"], AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }))))
+            case .digests: node.monitor.digestsFetcher.get { done(.success(.table(AdminTable(["node"] + DigestTable.columnNames, $0)))) }
+            case .sessions: node.monitor.sessionsFetcher.get { done(.success(.table(AdminTable(["node"] + SessionRow.columnNames, $0)))) }
             case .verify(let scope): try verify(scope, client: client, done: done)
             case .remove(let id): try remove(id, done: done)
             case .rebuild: done(.success(try rebuild()))
             case .promote(let force): try promote(force: force, done: done)
             case .switchover(let id): switchOver(to: id, done: done)
-            case .pause: pause.setOnAllNodes(true, done: done)
-            case .resume: pause.setOnAllNodes(false, done: done)
+            case .pause: failoverPause.setOnAllNodes(true, done: done)
+            case .resume: failoverPause.setOnAllNodes(false, done: done)
             case .reload: done(.success(try process.reload()))
             case .restart:
                 try process.restart()
@@ -68,9 +68,9 @@ import Telemetry
     }
 
     private func verify(_ scope: VerifyScope, client: UInt64, done: @escaping Done) throws(ReplyError) {
-        let run = node.verifier.begin(scope) { [self] outcome in
+        let run = node.verifier.startRun(scope) { [self] outcome in
             verifications[client] = nil
-            done(outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columns, outcome.rows, at: outcome.position))))
+            done(outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columnNames, outcome.tableRows, at: outcome.position))))
         }
         guard let run else { throw ReplyError(.verifyRunning, "this node is verifying already; .status shows the progress") }
         verifications[client] = run
@@ -87,8 +87,8 @@ import Telemetry
     private func rebuild() throws(ReplyError) -> AdminResult {
         switch node.roles.current {
         case .slave(let slave):
-            try slave.rebuilding.order()
-            return .rebuildBegun(from: context.applied.value)
+            try slave.rebuilder.forceRebuild()
+            return .rebuildBegun(from: context.appliedPosition.value)
         case .witness: throw ReplyError(.badRequest, "a witness has no database that could be rebuilt")
         case .master where node.roles.isMaster:
             throw ReplyError(.badRequest, "this node is master, and the others are rebuilt from it: run .switchover first, then .rebuild here")

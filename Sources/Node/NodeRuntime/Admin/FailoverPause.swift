@@ -14,18 +14,18 @@ import SystemIO
 @LoopActor final class FailoverPause {
     private unowned let node: Node
     /// Nil if the pause began before this process did.
-    private var sinceMs: Int?
+    private var pausedSinceMs: Int?
 
     init(_ node: Node) { self.node = node }
 
     private var context: NodeContext { node.context }
 
-    var isPaused: Bool { context.directory.state.pausedFor != nil }
+    var isPaused: Bool { context.directory.state.failoverPausedFor != nil }
 
     func setOnAllNodes(_ pauses: Bool, done: @escaping AdminHandler.Done) {
         let leader = node.elections.leader
         if pauses, leader == nil { return done(.failure(ReplyError(.notReady, "failover was not paused: \(node.reporter.noMasterReason)"))) }
-        node.observer.askAll(.pause(pauses ? leader : nil)) { answers in
+        node.monitor.queryAllMembers(.pause(pauses ? leader : nil)) { answers in
             let missed = answers.filter { $0.rows == nil }.map { "node \($0.node)" }.joined(separator: ", ")
             guard !missed.isEmpty else { return done(.success(.failoverPaused(pauses))) }
             let state = "failover is \(pauses ? "paused" : "resumed") on all but \(missed)"
@@ -36,15 +36,15 @@ import SystemIO
     /// Stores the master that failover is paused for, or nil to resume. Returns false if that fails.
     @discardableResult func store(pausedFor master: NodeID?) -> Bool {
         let wasPaused = isPaused
-        do throws(SystemError) { try context.directory.keep(pausedFor: master) } catch {
+        do throws(SystemError) { try context.directory.store(pausedFor: master) } catch {
             context.log.error("the failover pause state can't be stored", ["error": "\(error)"])
             return false
         }
         if isPaused, !wasPaused {
-            sinceMs = EventLoop.nowMs()
-            context.log.record("failover is paused")
+            pausedSinceMs = EventLoop.nowMs()
+            context.log.logAndAudit("failover is paused")
         } else if wasPaused, !isPaused {
-            context.log.record("failover is resumed", ["after_ms": sinceMs.take().map { "\(EventLoop.nowMs() - $0)" } ?? "-"])
+            context.log.logAndAudit("failover is resumed", ["after_ms": pausedSinceMs.take().map { "\(EventLoop.nowMs() - $0)" } ?? "-"])
         }
         return true
     }

@@ -21,16 +21,16 @@ import SystemIO
 @LoopActor final class ManualPromotion {
     private static let tickMs = 10
     private static let takeoverMsMax = 60_000
-    private static let logUnknown = ReplyError(.notReady, "this node's log is not known yet; try again")
+    private static let logUnknownError = ReplyError(.notReady, "this node's log is not known yet; try again")
 
     let isForced: Bool
     /// Whether every other member has answered or failed to. From then on this node may campaign, even without automatic failover.
-    private(set) var isDeciding = false
+    private(set) var hasPolledPeers = false
     private unowned let node: Node
     private var done: AdminHandler.Done?
-    private var standings: [PeerStatus] = []
-    private var dueMs = 0
-    private var absent: AdminResult.AbsentVoters?
+    private var peerStatuses: [PeerStatus] = []
+    private var deadlineMs = 0
+    private var absentVoters: AdminResult.AbsentVoters?
 
     init(_ node: Node, force: Bool, done: @escaping AdminHandler.Done) {
         (self.node, isForced) = (node, force)
@@ -44,48 +44,48 @@ import SystemIO
     private var logEndText: String { logEnd?.description ?? "-" }
 
     func begin() {
-        let others = node.members.others
-        guard !others.isEmpty else { return decide() }
+        let others = node.members.otherMembers
+        guard !others.isEmpty else { return decidePromotion() }
         var left = others.count
         for other in others {
-            elections.ask(other.id, .standing) { [self] replies in
-                if let standing = replies?.standing { standings.append(standing) }
+            elections.sendRequest(other.id, .peerStatus) { [self] replies in
+                if let standing = replies?.peerStatus { peerStatuses.append(standing) }
                 left -= 1
-                if left == 0 { decide() }
+                if left == 0 { decidePromotion() }
             }
         }
     }
 
-    private func decide() {
-        isDeciding = true
+    private func decidePromotion() {
+        hasPolledPeers = true
         // The new epoch must be later than any that a reachable node knows.
-        for standing in standings { elections.saw(standing.epoch) }
-        let copies = context.settings.replication.acks.copies(voters: configuration.holders.count)
-        switch configuration.promotion(of: context.id, node.roles.standing, epoch: elections.epoch, standings, copies: copies, isForced: isForced) {
-        case .stand: if elections.stand() { waitUntilServing() } else { finish(.failure(Self.logUnknown)) }
-        case .lead(let reached, isSafe: true):
+        for standing in peerStatuses { elections.observeEpoch(standing.epoch) }
+        let copies = context.settings.replication.acks.requiredCopies(voters: configuration.dataVoters.count)
+        switch configuration.decidePromotion(of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced) {
+        case .campaign: if elections.startCampaign() { waitUntilServing() } else { finish(.failure(Self.logUnknownError)) }
+        case .leadWithoutMajority(let reached, isSafe: true):
             // A node that answered may have found a master since. So ask for votes, and count only the nodes that grant one.
-            guard elections.stand() else { return finish(.failure(Self.logUnknown)) }
-            dueMs = EventLoop.nowMs() + elections.electionTimeoutMs
+            guard elections.startCampaign() else { return finish(.failure(Self.logUnknownError)) }
+            deadlineMs = EventLoop.nowMs() + elections.electionTimeoutMs
             countVotes(reached, copies)
-        case .lead(let reached, isSafe: false): lead(reached, isSafe: false)
+        case .leadWithoutMajority(let reached, isSafe: false): leadWithoutAbsentVoters(reached, isSafe: false)
         case .refused(let refusal): finish(.failure(error(for: refusal)))
         }
     }
 
     private func countVotes(_ reached: Set<NodeID>, _ copies: Int) {
         if elections.isLeader { return waitUntilServing() }
-        if configuration.coverAllWrites(elections.votes, copies: copies) { return lead(reached, isSafe: true) }
-        guard EventLoop.nowMs() < dueMs else {
-            return isForced ? lead(reached, isSafe: false) : finish(.failure(error(for: .tooFew(reached: max(1, elections.votes.count)))))
+        if configuration.holdEveryAcknowledgedWrite(elections.votes, copies: copies) { return leadWithoutAbsentVoters(reached, isSafe: true) }
+        guard EventLoop.nowMs() < deadlineMs else {
+            return isForced ? leadWithoutAbsentVoters(reached, isSafe: false) : finish(.failure(error(for: .tooFewReachable(reached: max(1, elections.votes.count)))))
         }
         context.loop.after(milliseconds: Self.tickMs) { [self] in countVotes(reached, copies) }
     }
 
     /// The unreachable voters become learners (non-voting members), and vote again once they have caught up.
-    private func lead(_ reached: Set<NodeID>, isSafe: Bool) {
+    private func leadWithoutAbsentVoters(_ reached: Set<NodeID>, isSafe: Bool) {
         let away = configuration.voters.filter { !reached.contains($0) }
-        let members = configuration.members.map { away.contains($0.id) ? $0.becoming(.learner) : $0 }
+        let members = configuration.members.map { away.contains($0.id) ? $0.withKind(.learner) : $0 }
         let stamp = ConfigurationStamp(epoch: elections.epoch.next, version: configuration.stamp.version + 1)
         do throws(SystemError) {
             try node.members.store(context.membership.list.with(Configuration(stamp: stamp, members: members), isForced: !away.isEmpty))
@@ -93,25 +93,25 @@ import SystemIO
             return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
         }
         let (list, lost) = (away.map { "\($0)" }.joined(separator: ","), isSafe ? "nothing" : "what was acknowledged beyond it, if anything")
-        context.log.record("made master by an operator without the others", ["without": list, "keeps": logEndText, "lost": lost], as: .warning)
-        absent = AdminResult.AbsentVoters(away, logEnd: logEnd, mayHaveLostWrites: !isSafe)
+        context.log.logAndAudit("made master by an operator without the others", ["without": list, "keeps": logEndText, "lost": lost], as: .warning)
+        absentVoters = AdminResult.AbsentVoters(away, logEnd: logEnd, mayHaveLostWrites: !isSafe)
         elections.leadByForce()
         waitUntilServing()
     }
 
     private func waitUntilServing() {
-        dueMs = EventLoop.nowMs() + (absent == nil ? 2 * elections.electionTimeoutMs : Self.takeoverMsMax)
-        tick()
+        deadlineMs = EventLoop.nowMs() + (absentVoters == nil ? 2 * elections.electionTimeoutMs : Self.takeoverMsMax)
+        checkIfServing()
     }
 
-    private func tick() {
-        if node.roles.isMaster { return finish(.success(.promoted(context.id, elections.epoch, without: absent))) }
-        guard elections.isLeader || EventLoop.nowMs() < dueMs else {
+    private func checkIfServing() {
+        if node.roles.isMaster { return finish(.success(.promoted(context.id, elections.epoch, without: absentVoters))) }
+        guard elections.isLeader || EventLoop.nowMs() < deadlineMs else {
             let reason = "too few of the others agreed: they follow a master, or have a longer log"
             return finish(.failure(ReplyError(.noQuorum, "this node is not master: \(reason); see .status")))
         }
-        if elections.isLeader { dueMs = max(dueMs, EventLoop.nowMs() + 1000) }
-        context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+        if elections.isLeader { deadlineMs = max(deadlineMs, EventLoop.nowMs() + 1000) }
+        context.loop.after(milliseconds: Self.tickMs) { [self] in checkIfServing() }
     }
 
     private func finish(_ result: Result<AdminResult, ReplyError>) { done.take()?(result) }
@@ -120,14 +120,14 @@ import SystemIO
 
     private func error(for refusal: Promotion.Refusal) -> ReplyError {
         switch refusal {
-        case .unfit:
+        case .notEligible:
             ReplyError(.notReady, "this node can't be master now: it does not vote, or its database or log is not there yet; see .status")
-        case .led(let leader):
+        case .masterExists(let leader):
             ReplyError(.badRequest, "node \(leader) is master and reachable: run .switchover \(context.id) there, which loses nothing")
-        case .behind(let best, let theirs):
+        case .logBehind(let best, let theirs):
             ReplyError(.notReady, "node \(best) has a longer log than this one (\(theirs), here \(logEndText)): run .promote there")
-        case .short: ReplyError(.notReady, lostLogMessage)
-        case .tooFew(let reached):
+        case .acknowledgedWriteMissing: ReplyError(.notReady, lostLogMessage)
+        case .tooFewReachable(let reached):
             ReplyError(
                 .noQuorum,
                 """
@@ -140,10 +140,10 @@ import SystemIO
 
     /// Explains why the reachable nodes lack acknowledged writes.
     private var lostLogMessage: String {
-        if let own = node.roles.standing, !own.isShort, let other = configuration.lacking(own, standings) {
+        if let own = node.roles.voterState, !own.hasLostAckedEntries, let other = configuration.nodeWithLostWrites(own, peerStatuses) {
             return "node \(other) lost a part of its log, and acknowledged more than this node has: bring back a node that has it,"
                 + " or run .promote force: what was acknowledged beyond \(logEndText) is lost"
         }
-        return node.roles.current.slave?.shortLog.health ?? "a part of this node's log is lost"
+        return node.roles.current.slave?.logLossMonitor.healthMessage ?? "a part of this node's log is lost"
     }
 }

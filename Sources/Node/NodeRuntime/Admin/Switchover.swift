@@ -19,53 +19,53 @@ import SessionRuntime
     private static let tickMs = 5
     private static let connectionsListedMax = 5
     /// A transaction that has only read is ended after this idle time, because many clients leave such a transaction open.
-    private static let idleReaderMs = 1000
+    private static let idleReaderTimeoutMs = 1000
 
     private unowned let node: Node
     private let target: Member
-    private let beganMs = EventLoop.nowMs()
+    private let startedAtMs = EventLoop.nowMs()
     private let timeoutMs: Int
     private var done: AdminHandler.Done?
     private var hasHandedOver = false
     /// The database connections with an open transaction or a running write, as of the last check.
-    private var active: [UInt] = []
+    private var activeConnectionIDs: [UInt] = []
 
     init(_ node: Node, to target: Member, done: @escaping AdminHandler.Done) {
         (self.node, self.target) = (node, target)
         self.done = done
         // Delayed statements time out after `failover.clientWaitMs`. Use half of that here, and leave half for the new master's takeover.
-        timeoutMs = max(500, node.context.settings.failover.clientWaitMs / 2)
+        timeoutMs = max(500, node.context.settings.failover.clientWaitForMasterMs / 2)
     }
 
-    private var elapsedMs: Int { EventLoop.nowMs() - beganMs }
+    private var elapsedMs: Int { EventLoop.nowMs() - startedAtMs }
 
     func begin() {
-        node.context.log.record("changing the master", ["to": "\(target.id)@\(target.address)"])
-        tick()
+        node.context.log.logAndAudit("changing the master", ["to": "\(target.id)@\(target.address)"])
+        handOverIfDrained()
     }
 
-    private func tick() {
+    private func handOverIfDrained() {
         guard done != nil else { return }
         guard elapsedMs < timeoutMs else { return timedOut() }
-        if let trouble = node.roles.current.master?.applyTrouble(of: target.id) { return finish(.failure(MasterRole.unfit(target.id, trouble))) }
+        if let trouble = node.roles.current.master?.applyFailureReason(of: target.id) { return finish(.failure(MasterRole.applyFailedError(target.id, trouble))) }
         // Each client event loop has begun to delay new writes before it answers this request, so no write is missed.
-        node.clients.findActiveConnections(endingReadersAfterMs: min(Self.idleReaderMs, timeoutMs / 2)) { [self] found in
+        node.clients.findActiveConnections(endingReadersAfterMs: min(Self.idleReaderTimeoutMs, timeoutMs / 2)) { [self] found in
             guard done != nil else { return }
-            active = found
-            if !hasHandedOver, active.isEmpty, node.roles.current.master?.hasEverything(target.id) == true {
+            activeConnectionIDs = found
+            if !hasHandedOver, activeConnectionIDs.isEmpty, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
                 hasHandedOver = true
-                node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.trouble?.explanation)
+                node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.healthProblem?.explanation)
             }
-            node.context.loop.after(milliseconds: Self.tickMs) { [self] in tick() }
+            node.context.loop.after(milliseconds: Self.tickMs) { [self] in handOverIfDrained() }
         }
     }
 
     private func timedOut() {
-        let listed = active.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }.joined(separator: ", ")
+        let listed = activeConnectionIDs.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }.joined(separator: ", ")
         let reason =
-            active.isEmpty
+            activeConnectionIDs.isEmpty
             ? "node \(target.id) \(hasHandedOver ? "was not elected" : "did not catch up")"
-            : "\(active.count) transactions or writes stayed open on this master, on database connections \(listed): "
+            : "\(activeConnectionIDs.count) transactions or writes stayed open on this master, on database connections \(listed): "
                 + "end them, or KILL their connections, and try again"
         finish(.failure(ReplyError(.notReady, "the master was not changed: after \(elapsedMs) ms \(reason)")))
     }
@@ -77,7 +77,7 @@ import SessionRuntime
     }
 
     private func finish(_ result: Result<AdminResult, ReplyError>) {
-        if case .failure(let error) = result { node.context.log.warning("the master was not changed", ["why": error.text]) }
+        if case .failure(let error) = result { node.context.log.warning("the master was not changed", ["why": error.messageText]) }
         done.take()?(result)
     }
 }

@@ -17,36 +17,36 @@ import SessionRuntime
     private static let retryMs = 500
 
     /// Statements wait for a new master only if this is true. Before the node has first served clients, they fail at once.
-    private(set) var wasReady = false
+    private(set) var hasServedClients = false
     private(set) var version = "-"
     private(set) lazy var memoryTables = MemoryTables(context.loop, log: context.log) { [unowned self] in
         node.roles.isMaster && isServing && !context.isStopping
     }
-    let watch: DatabaseWatch
+    let driftMonitor: DatabaseWatch
     private let tableCheck: TableCheck
     private unowned let node: Node
     private let context: NodeContext
     /// The error for clients' statements. Nil while they can run.
-    private var blocked: ReplyError? = .starting {
+    private var blockingError: ReplyError? = .starting {
         didSet {
-            if oldValue == nil { blockedMs = EventLoop.nowMs() }
+            if oldValue == nil { blockedSinceMs = EventLoop.nowMs() }
             node.clients.nodeChanged()
         }
     }
-    private var blockedMs = EventLoop.nowMs()
+    private var blockedSinceMs = EventLoop.nowMs()
     /// Set if the account of an external database may not create the node's own tables.
     private var ownTablesProblem: String?
 
     init(_ node: Node) {
-        (self.node, context, watch, tableCheck) = (node, node.context, DatabaseWatch(node), TableCheck(node.context.loop, log: node.context.log))
+        (self.node, context, driftMonitor, tableCheck) = (node, node.context, DatabaseWatch(node), TableCheck(node.context.loop, log: node.context.log))
     }
 
     private var database: LocalDatabase { context.database }
     private var role: Role { node.roles.current.statementRole }
 
-    var isServing: Bool { blocked == nil }
-    var notReady: ReplyError? { blocked.map { node.roles.current.active?.notReady ?? $0 } }
-    var problems: [String?] { [ownTablesProblem, tableCheck.problem] }
+    var isServing: Bool { blockingError == nil }
+    var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
+    var healthProblems: [String?] { [ownTablesProblem, tableCheck.healthProblem] }
 
     /// Creates the `DatabaseServer`. On failure, it begins to shut the node down with an error and returns false.
     func createServer() -> Bool {
@@ -61,9 +61,9 @@ import SessionRuntime
     }
 
     func tick() {
-        watch.tick()
-        if node.clients.common.consumeTableDamage() { tableCheck.damageReported() }
-        if isServing { tableCheck.tick() }
+        driftMonitor.tick()
+        if node.clients.sharedState.consumeTableDamage() { tableCheck.requestScanAfterDamage() }
+        if isServing { tableCheck.runDueChecks() }
     }
 
     // MARK: Server events
@@ -72,15 +72,15 @@ import SessionRuntime
         switch event {
         case .up(let version):
             self.version = version
-            watch.serverStarted()
+            driftMonitor.serverStarted()
             node.clients.databaseStarted()
-            connect(to: database.administrator)
+            connect(to: database.administratorTarget)
             checkServer()
         case .down(let reason):
-            block(ReplyError(.databaseDown, "the database of node \(context.id) is down (\(reason)); try again shortly"))
-            node.roles.current.active?.databaseIsDown()
+            blockClients(ReplyError(.databaseDown, "the database of node \(context.id) is down (\(reason)); try again shortly"))
+            node.roles.current.activeRole?.databaseIsDown()
             connect(to: nil)
-        case .failed(let reason): if node.roles.current.active?.databaseFailed(reason) != true { node.fail(reason) }
+        case .failed(let reason): if node.roles.current.activeRole?.databaseFailed(reason) != true { node.fail(reason) }
         case .halted: node.roles.databaseHalted()
         case .stopped:
             context.replicationLog.syncBinlog()
@@ -90,21 +90,21 @@ import SessionRuntime
 
     /// Points the node's own connections at the database, or closes them.
     private func connect(to target: DatabaseTarget?) {
-        database.control.use(target)
-        memoryTables.connection.use(target)
-        database.probe.use(target)
-        tableCheck.use(target, afterCrash: database.server?.startedAfterCrash ?? false)
-        node.clients.look(by: target)
+        database.control.setTarget(target)
+        memoryTables.connection.setTarget(target)
+        database.probe.setTarget(target)
+        tableCheck.setTarget(target, afterCrash: database.server?.startedAfterCrash ?? false)
+        node.clients.setAdministratorTarget(by: target)
     }
 
-    private func block(_ error: ReplyError) {
-        blocked = error
-        node.clients.close()
+    private func blockClients(_ error: ReplyError) {
+        blockingError = error
+        node.clients.closeDatabase()
     }
 
     /// Stops using the database. Clients' statements get this error.
     func disconnect(_ error: ReplyError) {
-        block(error)
+        blockClients(error)
         connect(to: nil)
     }
 
@@ -119,17 +119,17 @@ import SessionRuntime
     func roleChanged() { if database.isUp, !isServing { checkServer() } }
 
     private func checkServer() {
-        database.readSupport { [self] result in
+        database.readServerSupport { [self] result in
             let server: ServerSupport
-            do { server = try result.get() } catch { return retry("\(error)") }
-            if let refusal = server.refusal { return node.fail(refusal) }
-            if let warning = server.warning, context.layout.isEmpty { context.log.warning(warning) }
-            context.layout = server.layout(isPrivate: database.isPrivate)
-            if database.isPrivate { readSessionDefaults() } else { checkExternal(server) }
+            do { server = try result.get() } catch { return retryPreparation("\(error)") }
+            if let refusal = server.unsupportedReason { return node.fail(refusal) }
+            if let warning = server.untestedVersionWarning, context.clusterWideServerSettings.isEmpty { context.log.warning(warning) }
+            context.clusterWideServerSettings = server.settingsThatMustMatch(isPrivate: database.isPrivate)
+            if database.isPrivate { readSessionDefaults() } else { checkExternalDatabase(server) }
         }
     }
 
-    private func checkExternal(_ server: ServerSupport) {
+    private func checkExternalDatabase(_ server: ServerSupport) {
         if case .slave = node.roles.current, let host = context.settings.database.host, !NodeAddress(host: host, port: 0).isLoopback {
             return node.fail(
                 "a slave's external database replicates from the node over loopback, so it must run on the same machine; it is at \(host)")
@@ -143,18 +143,18 @@ import SessionRuntime
     }
 
     private func readSessionDefaults() {
-        node.clients.loadDefaults { [self] error in if let error { retry("\(error)") } else { createOwnTables() } }
+        node.clients.loadDefaults { [self] error in if let error { retryPreparation("\(error)") } else { createOwnTables() } }
     }
 
     private func createOwnTables() {
-        database.accounts.createOwnTables(opensMemoryTables: role != .master) { [self] result in
+        database.accounts.createNodeTables(opensMemoryTables: role != .master) { [self] result in
             ownTablesProblem = nil
             switch result {
             case .failure(let error) where error.isAccessDenied && !database.isPrivate: continueWithoutOwnTables(error)
-            case .failure(let error): retry("the node's own tables can't be created: \(error)")
+            case .failure(let error): retryPreparation("the node's own tables can't be created: \(error)")
             case .success:
-                watch.recordAccounts { [self] error in
-                    if let error { retry("the node's own accounts can't be read: \(error)") } else { checkExistingData() }
+                driftMonitor.recordAccountsFingerprint { [self] error in
+                    if let error { retryPreparation("the node's own accounts can't be read: \(error)") } else { checkExistingData() }
                 }
             }
         }
@@ -170,30 +170,30 @@ import SessionRuntime
     }
 
     private func checkExistingData() {
-        let use: ExistingDataCheck.Use =
+        let use: ExistingDataCheck.IntendedRole =
             role == .master
             ? .master(serverID: node.roles.serverID, epoch: node.elections.epoch)
-            : .slave(journalEnd: context.replicationLog.journal?.written ?? .start)
+            : .slave(journalEnd: context.replicationLog.journal?.writtenPosition ?? .start)
         ExistingDataCheck(context: context, use: use) { [self] outcome in
             switch outcome {
             case .ready(let position): handToRole(at: position)
-            case .retry(let reason): retry(reason)
+            case .retry(let reason): retryPreparation(reason)
             case .refused(let reason): node.fail(reason)
             }
         }.run()
     }
 
     private func handToRole(at position: Position) {
-        if role == .master { context.applied.advanced(to: position) }
-        guard let active = node.roles.current.active else { return retry("the node has no role yet") }
-        tableCheck.tick()
+        if role == .master { context.appliedPosition.recordPolledPosition(to: position) }
+        guard let active = node.roles.current.activeRole else { return retryPreparation("the node has no role yet") }
+        tableCheck.runDueChecks()
         active.databaseIsUp { [self] problem in
-            guard node.roles.current.active === active else { return }
-            if let problem { retry(problem) } else { openForClients() }
+            guard node.roles.current.activeRole === active else { return }
+            if let problem { retryPreparation(problem) } else { openForClients() }
         }
     }
 
-    private func retry(_ reason: String) {
+    private func retryPreparation(_ reason: String) {
         context.log.warning("the database could not be prepared; trying again", ["why": reason])
         context.loop.after(milliseconds: Self.retryMs) { [self] in if !context.isStopping { roleChanged() } }
     }
@@ -201,21 +201,21 @@ import SessionRuntime
     // MARK: Serving
 
     func openForClients() {
-        let tookMs = isServing ? 0 : EventLoop.nowMs() - blockedMs
-        node.clients.open()
-        if wasReady { context.log.record("serving again", ["position": "\(context.applied.value)", "after_ms": "\(tookMs)"]) }
-        serveWithoutDatabase()
-        if role == .master { memoryTables.spread() }
+        let tookMs = isServing ? 0 : EventLoop.nowMs() - blockedSinceMs
+        node.clients.openDatabase()
+        if hasServedClients { context.log.logAndAudit("serving again", ["position": "\(context.appliedPosition.value)", "after_ms": "\(tookMs)"]) }
+        unblockClients()
+        if role == .master { memoryTables.scheduleRewrite() }
     }
 
     /// Lets clients' requests run. A witness has no database, so its clients can only ask about the cluster.
-    func serveWithoutDatabase() {
-        blocked = nil
-        guard !wasReady else { return }
+    func unblockClients() {
+        blockingError = nil
+        guard !hasServedClients else { return }
         node.process?.becameReady()
-        wasReady = true
+        hasServedClients = true
     }
 
     /// Makes new pooled connections use the current settings. Connections that are pinned to a session stay as they are.
-    func renewClientConnections() { if isServing { node.clients.open() } }
+    func renewClientConnections() { if isServing { node.clients.openDatabase() } }
 }

@@ -12,22 +12,22 @@ import Slave
 /// Checks the database's required settings and the node's accounts once a second, and corrects changes that bypassed the node.
 @LoopActor final class DatabaseWatch {
     /// ER_CON_COUNT_ERROR
-    private static let tooManyConnections: UInt32 = 1040
+    private static let tooManyConnectionsCode: UInt32 = 1040
     /// ER_ACCESS_DENIED_ERROR, ER_ACCESS_DENIED_NO_PASSWORD_ERROR, ER_ACCOUNT_HAS_BEEN_LOCKED, ER_MUST_CHANGE_PASSWORD_LOGIN
-    private static let loginErrors: Set<UInt32> = [1045, 1698, 4151, 1862]
+    private static let loginErrorCodes: Set<UInt32> = [1045, 1698, 4151, 1862]
 
     /// The number of checks that had to correct something.
-    private(set) var corrections = 0
+    private(set) var correctionCount = 0
     private unowned let node: Node
     /// The fingerprint of the node's accounts as the server created them.
     private var accountsFingerprint: String?
     /// The result of the last comparison with `accountsFingerprint`, and the number of privilege changes at that time.
     private var lastComparison: (changes: Int, differs: Bool)?
-    private var refusedConnections: Int?
+    private var lastRefusedConnectionCount: Int?
     private var foreignWrites = ForeignWrites()
     private var isChecking = false
     /// Descriptions of the wrong settings and changed accounts that the last check found.
-    private var findings: [String] = []
+    private var detectedChanges: [String] = []
     /// The reason why the accounts could not be read.
     private var accountsError: String?
 
@@ -36,37 +36,37 @@ import Slave
     private var database: LocalDatabase { node.context.database }
     private var log: NodeLog { node.context.log }
 
-    var problem: String? {
-        if let write = foreignWrites.found {
+    var healthProblem: String? {
+        if let write = foreignWrites.detectedWrite {
             return "A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."
         }
         if let accountsError { return "The node cannot check its database accounts for changes: \(accountsError)." }
-        return findings.isEmpty ? nil : "The node is reverting changes that were made directly in its database: \(findings.joined(separator: "; "))."
+        return detectedChanges.isEmpty ? nil : "The node is reverting changes that were made directly in its database: \(detectedChanges.joined(separator: "; "))."
     }
 
     /// The settings that the database must have now. Nil while the node itself is changing them.
     private var required: RequiredSettings? {
-        guard node.database.isServing, !node.roles.isHalting, !node.context.isStopping, !node.admin.isChangingMaster, database.isUp else {
+        guard node.database.isServing, !node.roles.isFencingDatabase, !node.context.isStopping, !node.admin.isChangingMaster, database.isUp else {
             return nil
         }
         var required = RequiredSettings(
             isMaster: node.roles.isMaster, serverID: node.roles.serverID, isPrivate: database.isPrivate,
             connectionsMin: database.server?.connectionsMax ?? 0)
         switch node.roles.current {
-        case .master(let master) where node.roles.isMaster: required.holdsCommits = master.gate.requiresSemiSync
-        case .slave(let slave): (required.holdsCommits, required.skipsRowErrors) = (false, slave.replica.skipsRowErrors)
+        case .master(let master) where node.roles.isMaster: required.delaysCommits = master.commitGate.requiresSemiSync
+        case .slave(let slave): (required.delaysCommits, required.skipsRowErrors) = (false, slave.replica.skipsRowErrors)
         case .master, .witness, .none: return nil
         }
         return required
     }
 
     func serverStarted() {
-        (accountsFingerprint, lastComparison, refusedConnections, isChecking, findings, accountsError) = (nil, nil, nil, false, [], nil)
+        (accountsFingerprint, lastComparison, lastRefusedConnectionCount, isChecking, detectedChanges, accountsError) = (nil, nil, nil, false, [], nil)
         foreignWrites = ForeignWrites()
     }
 
     /// Records the accounts' fingerprint once per start of the server, before any client is let in.
-    func recordAccounts(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
+    func recordAccountsFingerprint(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
         guard database.isPrivate, accountsFingerprint == nil else { return done(nil) }
         database.accounts.readFingerprint { [self] result in
             do throws(DatabaseError) { accountsFingerprint = try result.get() } catch { return done(error) }
@@ -82,23 +82,23 @@ import Slave
         database.inspect(required) { [self] result in
             let found: LocalDatabase.Inspection
             do throws(DatabaseError) { found = try result.get() } catch { return checkFailed(error) }
-            if found.refusedConnections > refusedConnections ?? .max { node.clients.reportShortage(of: .databaseConnections) }
-            refusedConnections = found.refusedConnections
+            if found.refusedConnections > lastRefusedConnectionCount ?? .max { node.clients.reportShortage(of: .databaseConnections) }
+            lastRefusedConnectionCount = found.refusedConnections
             // A write that bypasses the node matters only on a slave. On a master it enters the binlog, and is replicated like any other.
-            if required.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.looked(found.binlogState, server: required.serverID) }
-            if let write = foreignWrites.found { rebuild(after: write) }
+            if required.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.checkBinlogState(found.binlogState, server: required.serverID) }
+            if let write = foreignWrites.detectedWrite { rebuild(after: write) }
             compareAccounts { [self] accounts in
                 isChecking = false
                 // Discard the result if the required settings changed during the check, as they do when the role changes.
-                if self.required == required { evaluate(found, accounts) }
+                if self.required == required { reportAndRevertChanges(found, accounts) }
             }
         }
     }
 
     /// Reports whether the node's accounts differ from their fingerprint. They are read again only after a privilege change.
-    private func compareAccounts(_ done: @escaping LocalDatabase.Done<Bool>) {
+    private func compareAccounts(_ done: @escaping LocalDatabase.ResultHandler<Bool>) {
         guard let accountsFingerprint else { return done(.success(false)) }
-        let changes = node.clients.rights.changes
+        let changes = node.clients.privilegeWatch.changeCount
         if let lastComparison, lastComparison.changes == changes { return done(.success(lastComparison.differs)) }
         database.accounts.readFingerprint { [self] result in
             if case .success(let found) = result { lastComparison = (changes, found != accountsFingerprint) }
@@ -106,46 +106,46 @@ import Slave
         }
     }
 
-    private func evaluate(_ found: LocalDatabase.Inspection, _ accounts: Result<Bool, DatabaseError>) {
-        let (accountsDiffer, earlierError, earlier) = ((try? accounts.get()) ?? false, accountsError.take(), findings)
+    private func reportAndRevertChanges(_ found: LocalDatabase.Inspection, _ accounts: Result<Bool, DatabaseError>) {
+        let (accountsDiffer, earlierError, earlier) = ((try? accounts.get()) ?? false, accountsError.take(), detectedChanges)
         // A database that is down is reported elsewhere.
         if case .failure(let error) = accounts, !error.lostConnection {
-            accountsError = error.text
+            accountsError = error.messageText
             if accountsError != earlierError { log.warning("the node's accounts in its database can't be read", ["why": "\(error)"]) }
         }
-        findings = found.unmet.map { $0.setting.mismatch(found: $0.found) } + (accountsDiffer ? ["the accounts of the node were changed"] : [])
-        guard !findings.isEmpty else { return }
-        let unmet = found.unmet.map(\.setting)
-        if findings != earlier {
+        detectedChanges = found.unmetSettings.map { $0.setting.mismatchMessage(found: $0.found) } + (accountsDiffer ? ["the accounts of the node were changed"] : [])
+        guard !detectedChanges.isEmpty else { return }
+        let unmet = found.unmetSettings.map(\.setting)
+        if detectedChanges != earlier {
             let event = "the database was changed behind the node's back"
-            log.error(event, ["what": findings.joined(separator: "; ")])
+            log.error(event, ["what": detectedChanges.joined(separator: "; ")])
             // The audit log gets only the variables' names, because their values may contain SQL.
-            AuditLog.node.add(event, [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))])
+            AuditLog.shared.addEvent(event, [("set_right", (unmet.map(\.variable) + (accountsDiffer ? ["accounts"] : [])).joined(separator: ","))])
         }
-        corrections += 1
-        if !unmet.isEmpty { correct(unmet) }
+        correctionCount += 1
+        if !unmet.isEmpty { correctSettings(unmet) }
         if accountsDiffer { restoreAccounts(replacing: false) }
     }
 
     private func checkFailed(_ error: DatabaseError) {
         isChecking = false
-        if error.number == Self.tooManyConnections { node.clients.reportShortage(of: .databaseConnections) }
-        guard Self.loginErrors.contains(error.number) else { return }
-        let new = ["it refuses the node's own account (\(error.text)); restart the node, which recreates its accounts at every start"]
-        if findings != new { log.error("the database refuses the node's login", ["why": "\(error)"]) }
-        findings = new
+        if error.number == Self.tooManyConnectionsCode { node.clients.reportShortage(of: .databaseConnections) }
+        guard Self.loginErrorCodes.contains(error.number) else { return }
+        let new = ["it refuses the node's own account (\(error.messageText)); restart the node, which recreates its accounts at every start"]
+        if detectedChanges != new { log.error("the database refuses the node's login", ["why": "\(error)"]) }
+        detectedChanges = new
     }
 
     // MARK: Correcting
 
-    private func correct(_ unmet: [RequiredSettings.Setting]) {
+    private func correctSettings(_ unmet: [RequiredSettings.Setting]) {
         for setting in unmet {
-            database.correct(setting) { [log] result in
+            database.correctSetting(setting) { [log] result in
                 guard case .failure(let error) = result else { return }
-                log.error("a setting of the database could not be corrected", ["statement": setting.statement, "why": "\(error)"])
+                log.error("a setting of the database could not be corrected", ["statement": setting.setGlobalSQL, "why": "\(error)"])
             }
         }
-        if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.gate.reconfigureDatabase() }
+        if unmet.contains(where: \.affectsCommitGate) { node.roles.current.master?.commitGate.reconfigureDatabase() }
         // Connections that were opened while a setting was wrong have inherited the wrong value.
         node.database.renewClientConnections()
     }
@@ -153,7 +153,7 @@ import Slave
     /// Tries to repair the node's accounts in place. If they still differ from their fingerprint, it recreates them.
     private func restoreAccounts(replacing: Bool) {
         guard let server = database.server else { return }
-        database.accounts.restore(of: server, replacing: replacing) { [self] result in
+        database.accounts.restoreAccounts(of: server, replacing: replacing) { [self] result in
             if case .failure(let error) = result {
                 guard replacing else { return restoreAccounts(replacing: true) }
                 return log.error("the node's accounts could not be restored", ["why": ServerMessageRedactor.withoutValues("\(error)")])
@@ -174,8 +174,8 @@ import Slave
             "somebody wrote to this slave's database past its node, and those writes will be lost. Write through a node",
             ["last": "\(write)", "do": advice])
         guard database.isPrivate, let slave = node.roles.current.slave, !slave.isTakingSnapshot else { return }
-        do throws(ReplyError) { try slave.rebuilding.order("a client wrote directly to its database, past its node") } catch {
-            log.error("this slave can't be rebuilt yet", ["why": error.text])
+        do throws(ReplyError) { try slave.rebuilder.forceRebuild("a client wrote directly to its database, past its node") } catch {
+            log.error("this slave can't be rebuilt yet", ["why": error.messageText])
         }
     }
 }

@@ -18,30 +18,30 @@ import NodeLogging
         case refused(String)
     }
 
-    enum Use {
+    enum IntendedRole {
         case master(serverID: UInt32, epoch: Epoch)
         case slave(journalEnd: Position)
     }
 
     let context: NodeContext
-    let use: Use
+    let use: IntendedRole
     let done: @LoopActor (Outcome) -> Void
 
-    private var isPrivate: Bool { context.settings.database.mode == .private }
+    private var isDatabasePrivate: Bool { context.settings.database.mode == .private }
 
     func run() {
         context.database.readPositions { result in
             let found: DatabasePositions
             do { found = try result.get() } catch { return done(.retry("\(error)")) }
-            let logged = found.binlog
+            let logged = found.binlogEnd
             switch use {
             case .master(let serverID, let epoch):
-                guard logged == .start else { return markBaseIfNeeded(at: logged, serverID, epoch) }
-                examine { _ in markBaseIfNeeded(at: logged, serverID, epoch) }
+                guard logged == .start else { return markExistingDataIfNeeded(at: logged, serverID, epoch) }
+                examineContents { _ in markExistingDataIfNeeded(at: logged, serverID, epoch) }
             case .slave(let journalEnd):
                 let isNew = logged == .start && journalEnd == .start && !found.hasReplicated
-                guard isNew, !context.database.logOrigin.isComplete, !hasPendingSnapshot else { return done(.ready(logged)) }
-                examine { done($0 == .tables && isPrivate ? .refused(foreignDataMessage) : .ready(logged)) }
+                guard isNew, !context.database.logOrigin.logCoversAllData, !hasPendingSnapshot else { return done(.ready(logged)) }
+                examineContents { done($0 == .tables && isDatabasePrivate ? .refused(foreignDataMessage) : .ready(logged)) }
             }
         }
     }
@@ -49,7 +49,7 @@ import NodeLogging
     /// While a snapshot is being installed, the database has tables but no position yet. Those tables must not be taken for foreign data.
     private var hasPendingSnapshot: Bool {
         let path = context.directory.path
-        return (try? SnapshotFiles(directory: path).pending() == nil && ExternalFiles(directory: path).pending() == nil) != true
+        return (try? SnapshotFiles(directory: path).pendingPosition() == nil && ExternalFiles(directory: path).pendingLoadPosition() == nil) != true
     }
 
     private var foreignDataMessage: String {
@@ -59,8 +59,8 @@ import NodeLogging
         """
     }
 
-    private func examine(_ next: @escaping @LoopActor (LogOrigin.Contents) -> Void) {
-        context.database.logOrigin.examine { result in
+    private func examineContents(_ next: @escaping @LoopActor (LogOrigin.Contents) -> Void) {
+        context.database.logOrigin.examineContents { result in
             do {
                 let contents = try result.get()
                 try context.database.logOrigin.record(contents)
@@ -71,16 +71,16 @@ import NodeLogging
         }
     }
 
-    private func markBaseIfNeeded(at position: Position, _ serverID: UInt32, _ epoch: Epoch) {
+    private func markExistingDataIfNeeded(at position: Position, _ serverID: UInt32, _ epoch: Epoch) {
         // Another server ID normally means data from before the cluster. The exception is an external database that this node has been
         // master of: sessions that were open before the node started still log under the old server ID.
-        let isForeign = position.gtid?.server != serverID && (isPrivate || !context.directory.state.wrote)
-        guard epoch == .first, position == .start || isForeign, !context.database.logOrigin.isComplete else { return done(.ready(position)) }
-        context.database.logOrigin.markBase(serverID: serverID) { result in
+        let isForeign = position.gtid?.serverID != serverID && (isDatabasePrivate || !context.directory.state.wasMaster)
+        guard epoch == .first, position == .start || isForeign, !context.database.logOrigin.logCoversAllData else { return done(.ready(position)) }
+        context.database.logOrigin.logBaseTransaction(serverID: serverID) { result in
             if case .failure(let error) = result { return done(.retry("the existing data could not be given a position: \(error)")) }
-            context.log.record("the database holds data from before this cluster; every new slave gets it by a snapshot", [:])
+            context.log.logAndAudit("the database holds data from before this cluster; every new slave gets it by a snapshot", [:])
             context.database.readPositions { result in
-                do { done(.ready(try result.get().binlog)) } catch { done(.retry("\(error)")) }
+                do { done(.ready(try result.get().binlogEnd)) } catch { done(.retry("\(error)")) }
             }
         }
     }

@@ -23,46 +23,46 @@ import Telemetry
 
     private let node: Node
     private let channel: Channel
-    private var link: RPCServerMachine
-    private var frames = FrameReader()
+    private var rpcMachine: RPCServerMachine
+    private var frameReader = FrameReader()
     private var worker: VerifyWorker?
-    private var giving: SnapshotSender?
-    private(set) var hasGreeted = false
+    private var snapshotSender: SnapshotSender?
+    private(set) var isAuthenticated = false
 
-    init(_ node: Node, _ channel: Channel) throws(Digests.NoRandomness) {
+    init(_ node: Node, _ channel: Channel) throws(Digests.RandomSourceError) {
         self.node = node
         self.channel = channel
-        link = RPCServerMachine(
-            node.context.linkIdentity(over: channel), own: node.context.id, epoch: node.elections.epoch, nonce: try Digests.random(32),
+        rpcMachine = RPCServerMachine(
+            node.context.linkIdentity(over: channel), own: node.context.id, epoch: node.elections.epoch, nonce: try Digests.randomBytes(32),
             idleMsMax: Self.idleMsMax,
             nowMs: EventLoop.nowMs())
     }
 
     func begin(rest: [UInt8]) {
 
-        guard node.context.admits(channel) else { return perform(link.refuse(.plain)) }
-        node.unauthenticated.enter(self, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedMax) {
+        guard node.context.meetsTLSRequirement(channel) else { return perform(rpcMachine.refuse(.tlsRequired)) }
+        node.preAuthLimiter.register(self, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax) {
             [weak self] _ in self?.channel.close()
         }
-        perform(link.opening)
+        perform(rpcMachine.initialActions)
         rest.withUnsafeBytes { received($0) }
-        tickLater()
+        scheduleTick()
     }
 
-    private func tickLater() {
+    private func scheduleTick() {
         node.context.loop.after(milliseconds: Self.tickMs) { [weak self] in
             guard let self, self.channel.isOpen else { return }
-            self.perform(self.link.ticked(nowMs: EventLoop.nowMs()))
-            self.tickLater()
+            self.perform(self.rpcMachine.checkIdleTimeout(nowMs: EventLoop.nowMs()))
+            self.scheduleTick()
         }
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) {
-        frames.append(bytes)
+        frameReader.append(bytes)
         do throws(LinkRefusal) {
-            while channel.isOpen, let frame = try frames.next() { perform(link.received(frame, nowMs: EventLoop.nowMs())) }
+            while channel.isOpen, let frame = try frameReader.next() { perform(rpcMachine.received(frame, nowMs: EventLoop.nowMs())) }
         } catch {
-            perform(link.refuse(error))
+            perform(rpcMachine.refuse(error))
         }
     }
 
@@ -71,16 +71,16 @@ import Telemetry
             switch action {
             case .send(let frame):
                 if case .welcome = frame {
-                    hasGreeted = true
-                    node.unauthenticated.leave(self)
-                    if let peer = link.peer { node.elections.met(peer) }
+                    isAuthenticated = true
+                    node.preAuthLimiter.unregister(self)
+                    if let peer = rpcMachine.clientHello { node.elections.recordPeerAddress(peer) }
                 }
                 channel.write { frame.encode(into: &$0) }
-            case .answer(let fields): answer(fields)
+            case .executeRequest(let fields): answer(fields)
             case .sendSnapshot(let kind): sendSnapshot(kind)
             case .close(let refusal):
-                if refusal.reason == .idTaken, let peer = link.peer { node.members.foundExistingCluster(of: peer) }
-                let peer = link.peer.map { "\($0.id)@\($0.address)" } ?? "unknown at \(PeerHost(of: channel.descriptor))"
+                if refusal.reason == .idTaken, let peer = rpcMachine.clientHello { node.members.foundExistingCluster(of: peer) }
+                let peer = rpcMachine.clientHello.map { "\($0.id)@\($0.address)" } ?? "unknown at \(PeerHost(of: channel.descriptor))"
                 node.context.log.warning("a peer's connection ended", ["peer": peer, "why": refusal.explanation])
                 channel.closeWhenSent()
             }
@@ -88,61 +88,61 @@ import Telemetry
     }
 
     private func answer(_ fields: [String?]) {
-        let unknown = Frame.requestFailed(VerifyError.failed("this version does not know that request").fields)
-        guard let peer = link.peer, let request = PeerRequest(fields) else { return say(unknown) }
+        let unknown = Frame.requestFailed(VerifyError.failed("this version does not know that request").wireFields)
+        guard let peer = rpcMachine.clientHello, let request = PeerRequest(fields) else { return sendReply(unknown) }
         switch request {
         case .election(let request):
-            guard let id = NodeID(rawValue: peer.id) else { return say(unknown) }
-            let replies = node.elections.answer(request, from: id, uuid: peer.uuid)
-            say(replies.isEmpty ? .requestFailed([]) : .response(replies.map(\.fields)))
-        case .kill(let kill): node.clients.perform(kill) { [weak self] in self?.say(.response($0.rows)) }
+            guard let id = NodeID(rawValue: peer.id) else { return sendReply(unknown) }
+            let replies = node.elections.handleRequest(request, from: id, uuid: peer.uuid)
+            sendReply(replies.isEmpty ? .requestFailed([]) : .response(replies.map(\.fields)))
+        case .kill(let kill): node.clients.perform(kill) { [weak self] in self?.sendReply(.response($0.rows)) }
         case .monitoring(let request):
-            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return say(unknown) }
-            node.observer.answer(request, of: "\(peer.id)") { [weak self] in self?.say($0.map { .response($0) } ?? .requestFailed([])) }
+            guard node.context.membership.configuration.members.contains(where: { $0.uuid == peer.uuid }) else { return sendReply(unknown) }
+            node.monitor.handleRequest(request, of: "\(peer.id)") { [weak self] in self?.sendReply($0.map { .response($0) } ?? .requestFailed([])) }
         case .verify(let request): answer(request)
         }
     }
 
     private func answer(_ request: VerifyRequest) {
-        guard let worker = worker ?? node.verifier.lease() else { return say(.requestFailed(VerifyError.busy.fields)) }
+        guard let worker = worker ?? node.verifier.acquireWorker() else { return sendReply(.requestFailed(VerifyError.busy.wireFields)) }
         self.worker = worker
         Task {
             do throws(VerifyError) {
-                let frame = Frame.response(try await worker.ask(request).rows)
+                let frame = Frame.response(try await worker.perform(request).rows)
                 var bytes: [UInt8] = []
                 frame.encode(into: &bytes)
                 guard bytes.count < Frame.bytesMax else { throw .failed("its keys or definition are too long to send") }
-                say(frame)
+                sendReply(frame)
             } catch {
-                say(.requestFailed(error.fields))
+                sendReply(.requestFailed(error.wireFields))
             }
         }
     }
 
     private func sendSnapshot(_ kind: SnapshotKind) {
-        channel.highWater = node.context.settings.replication.sendBufferBytes
-        let joiner = link.peer.map { "\($0.id)@\($0.address)" } ?? "-"
+        channel.highWaterBytes = node.context.settings.replication.sendBufferBytes
+        let joiner = rpcMachine.clientHello.map { "\($0.id)@\($0.address)" } ?? "-"
         let giving = SnapshotSender(node.context, node.snapshots, channel, kind, joiner: joiner) { [weak self] result in
             guard let self else { return }
             switch result {
-            case .success(let done): self.perform(self.link.given(done, nowMs: EventLoop.nowMs()))
-            case .failure(let refusal): self.perform(self.link.refuse(refusal))
+            case .success(let done): self.perform(self.rpcMachine.finishSnapshot(done, nowMs: EventLoop.nowMs()))
+            case .failure(let refusal): self.perform(self.rpcMachine.refuse(refusal))
             }
         }
-        self.giving = giving
-        node.snapshots.give(giving)
+        self.snapshotSender = giving
+        node.snapshots.enqueue(giving)
     }
 
-    private func say(_ frame: Frame) { perform(link.answered(frame, nowMs: EventLoop.nowMs())) }
+    private func sendReply(_ frame: Frame) { perform(rpcMachine.sendResponse(frame, nowMs: EventLoop.nowMs())) }
 
-    func drained() { giving?.drained() }
+    func outputDrained() { snapshotSender?.drained() }
     func inputEnded() { channel.close() }
 
-    func ended(_ end: ChannelEnd) {
-        giving?.close()
+    func channelClosed(_ end: ChannelCloseReason) {
+        snapshotSender?.close()
         node.verifier.release(worker)
         worker = nil
-        node.peers.ended(self)
+        node.peers.removeServer(self)
     }
 
     func close() { channel.close() }

@@ -26,25 +26,25 @@ import TextFrontEnd
 
     private var context: NodeContext { node.context }
 
-    func linkArrived(_ connection: Connection, version: Int, rest: [UInt8]) {
-        guard let channel = adopt(connection) else { return }
-        guard version == 1, let role = node.roles.current.active, !context.isStopping else {
+    func acceptReplicationLink(_ connection: Connection, version: Int, rest: [UInt8]) {
+        guard let channel = makeChannel(connection) else { return }
+        guard version == 1, let role = node.roles.current.activeRole, !context.isStopping else {
             context.log.warning("a node asked for a link that can't be made", ["version": "\(version)"])
             return channel.close()
         }
         role.linkArrived(channel, rest: rest)
     }
 
-    func peerArrived(_ connection: Connection, version: Int, rest: [UInt8]) {
-        guard let channel = adopt(connection) else { return }
-        guard version == PeerRequest.version, !context.isStopping, servers.values.count(where: \.hasGreeted) < Self.connectionsMax else {
+    func acceptPeerConnection(_ connection: Connection, version: Int, rest: [UInt8]) {
+        guard let channel = makeChannel(connection) else { return }
+        guard version == PeerRequest.version, !context.isStopping, servers.values.count(where: \.isAuthenticated) < Self.connectionsMax else {
             context.log.warning("a peer connection was refused", ["version": "\(version)"])
             return channel.close()
         }
         do {
             let server = try PeerServer(node, channel)
             servers[ObjectIdentifier(server)] = server
-            channel.handOver(to: server)
+            channel.replaceHandler(to: server)
             server.begin(rest: rest)
         } catch {
             context.log.error("a peer could not be answered", ["error": "\(error)"])
@@ -53,14 +53,14 @@ import TextFrontEnd
     }
 
     /// Returns nil, and closes the connection, if the event loop cannot register it.
-    private func adopt(_ connection: Connection) -> Channel? {
+    private func makeChannel(_ connection: Connection) -> Channel? {
         let channel = Channel(context.loop, connection)
         do throws(SystemError) { try channel.start(ClosingHandler()) } catch { return nil }
         return channel
     }
 
-    func ended(_ server: PeerServer) {
-        unauthenticated.leave(server)
+    func removeServer(_ server: PeerServer) {
+        unauthenticated.unregister(server)
         servers[ObjectIdentifier(server)] = nil
     }
 
@@ -68,10 +68,10 @@ import TextFrontEnd
 
     /// Kills a session on the node that its client is connected to.
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
-        guard let target = NodeID(rawValue: kill.node), target != context.id, let member = context.membership.configuration.member(target) else {
+        guard let target = NodeID(rawValue: kill.targetNodeID), target != context.id, let member = context.membership.configuration.member(target) else {
             return node.clients.perform(kill, done: done)
         }
-        PeerClient(context, target, node.elections.address(of: member).description).askOnce(.kill(kill), milliseconds: Self.killTimeoutMs) {
+        PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(.kill(kill), milliseconds: Self.killTimeoutMs) {
             done(SessionKill.Outcome(rows: $0))
         }
     }

@@ -15,16 +15,16 @@ import SystemIO
 
 /// The listeners for MySQL or HTTP clients, which are separate from the node's own port.
 @LoopActor final class ProtocolListeners {
-    enum Front: String {
+    enum ClientProtocol: String {
         case mysql = "MySQL"
         case http = "HTTP"
 
-        fileprivate var key: String { rawValue.lowercased() + ".listen" }
+        fileprivate var listenSettingKey: String { rawValue.lowercased() + ".listen" }
         fileprivate var portOffset: UInt16 { self == .mysql ? MySQLSettings.portOffset : HTTPSettings.portOffset }
     }
 
     private let node: Node
-    private let front: Front
+    private let clientProtocol: ClientProtocol
     private var listeners: [Listener] = []
     private(set) var addresses: [NodeAddress] = []
     /// The absolute path of the Unix socket; empty if there is none.
@@ -34,19 +34,19 @@ import SystemIO
         EndpointVariables(socket: socketPath, host: addresses.first?.host ?? "", port: addresses.first?.port ?? 0)
     }
 
-    init(_ node: Node, _ front: Front) { (self.node, self.front) = (node, front) }
+    init(_ node: Node, _ front: ClientProtocol) { (self.node, self.clientProtocol) = (node, front) }
 
     /// - Parameter port: the port of the text protocol.
     /// - Returns: an error message if an explicitly configured address cannot be bound.
     func open(_ listening: ListenMode, socket: String? = nil, besides port: UInt16) -> String? {
         switch listening {
         case .off: break
-        case .automatic: if let address = openAutomatically(port) { addresses = [address] }
+        case .automatic: if let address = listenOnDefaultPort(port) { addresses = [address] }
         case .addresses(let wanted):
             for address in wanted {
                 do throws(SystemError) { addresses.append(try listen(address)) } catch {
-                    let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with \(front.key)" : ""
-                    return "cannot listen on \(address) for \(front.rawValue) clients: \(error.reason)\(advice)"
+                    let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with \(clientProtocol.listenSettingKey)" : ""
+                    return "cannot listen on \(address) for \(clientProtocol.rawValue) clients: \(error.reason)\(advice)"
                 }
             }
         }
@@ -54,31 +54,31 @@ import SystemIO
             return "cannot listen on mysql.socket \(socket ?? ""): \(error.reason)"
         }
         let words = addresses.map(\.description) + (socket.map { [$0] } ?? [])
-        if !words.isEmpty { node.context.log.notice("listening for \(front.rawValue) clients", ["address": words.joined(separator: ", ")]) }
+        if !words.isEmpty { node.context.log.notice("listening for \(clientProtocol.rawValue) clients", ["address": words.joined(separator: ", ")]) }
         return nil
     }
 
     /// Listens on the default port. The operator did not configure it, so a failure is only a warning.
-    private func openAutomatically(_ port: UInt16) -> NodeAddress? {
-        let (own, isTooLarge) = port.addingReportingOverflow(front.portOffset)
-        let advice = "set \(front.key) to another address, or to \"off\""
+    private func listenOnDefaultPort(_ port: UInt16) -> NodeAddress? {
+        let (own, isTooLarge) = port.addingReportingOverflow(clientProtocol.portOffset)
+        let advice = "set \(clientProtocol.listenSettingKey) to another address, or to \"off\""
         guard !isTooLarge else {
-            node.context.log.warning("there is no port for \(front.rawValue) clients \(front.portOffset) above this node's; \(advice)")
+            node.context.log.warning("there is no port for \(clientProtocol.rawValue) clients \(clientProtocol.portOffset) above this node's; \(advice)")
             return nil
         }
         let address = NodeAddress(host: "127.0.0.1", port: own)
         do throws(SystemError) { return try listen(address) } catch {
-            node.context.log.warning("\(front.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
+            node.context.log.warning("\(clientProtocol.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
             return nil
         }
     }
 
     private func listen(_ address: NodeAddress) throws(SystemError) -> NodeAddress {
-        let bound = try Listener.Bound(host: address.host, port: address.port)
-        switch front {
-        case .mysql: listeners.append(try Listener(node.context.loop, bound, accepted: accepted, exhausted: exhausted))
+        let bound = try Listener.BoundSocket(host: address.host, port: address.port)
+        switch clientProtocol {
+        case .mysql: listeners.append(try Listener(node.context.loop, bound, accepted: acceptMySQLClient, exhausted: reportDescriptorShortage))
         case .http:
-            node.clients.serveHTTP { [node, observer = node.observer, feed = node.feed] in
+            node.clients.postToHTTPLoop { [node, observer = node.monitor, feed = node.liveFeed] in
                 do throws(SystemError) { try HTTPAcceptor($0, observer, feed).listen(bound) } catch {
                     $0.environment.log.error("HTTP clients are not served; restart the node", ["address": "\(address)", "error": error.reason])
                     LoopActor.post { node.reporter.httpProblem = "HTTP clients are not served at \(address) (\(error.reason)): restart the node." }
@@ -101,7 +101,7 @@ import SystemIO
                 throw SystemError("bind", EADDRINUSE)
             }
         }
-        let listener = try Listener(node.context.loop, folder: place, name: name, accepted: accepted, exhausted: exhausted)
+        let listener = try Listener(node.context.loop, folder: place, name: name, accepted: acceptMySQLClient, exhausted: reportDescriptorShortage)
         listeners.append(listener)
         guard chmod(path, 0o777) == 0 else { throw SystemError("chmod") }
         guard let resolved = realpath(path, nil) else { throw SystemError("realpath") }
@@ -109,15 +109,15 @@ import SystemIO
         socketPath = path.hasPrefix("/") ? path : String(cString: resolved)
     }
 
-    private func accepted(_ descriptor: Int32) {
-        guard node.clients.common.slots.beginHandoff(descriptor) else { return _ = Glibc.close(descriptor) }
-        node.clients.serve {
-            $0.environment.common.slots.endHandoff()
+    private func acceptMySQLClient(_ descriptor: Int32) {
+        guard node.clients.sharedState.slots.beginHandoff(descriptor) else { return _ = Glibc.close(descriptor) }
+        node.clients.postToNextClientLoop {
+            $0.environment.sharedState.slots.endHandoff()
             MySQLAcceptor($0).accepted(descriptor)
         }
     }
 
-    private func exhausted(_ error: SystemError) { node.clients.reportShortage(of: .descriptors) }
+    private func reportDescriptorShortage(_ error: SystemError) { node.clients.reportShortage(of: .descriptors) }
 
     /// Closes the listeners, except those for HTTP, which stay open until the process exits.
     func close() {

@@ -15,21 +15,21 @@ enum Restart {
         // Prefer the path from the command line: a symbolic link in that path may point to a newer release by the time of the restart.
         let program = CommandLine.arguments.first.flatMap { $0.contains("/") ? $0 : nil } ?? String(cString: path)
         state.withLock { $0.program = program }
-        atexit { Restart.run() }
+        atexit { Restart.execIfScheduled() }
     }
 
-    static var obstacle: String? {
+    static var reasonCannotRestart: String? {
         let program = state.withLock { $0.program }
         return access(program, X_OK) == 0 ? nil : "its program \(program) can't be run: \(SystemError("access").reason)"
     }
 
     /// Makes the process restart when it exits, with these arguments appended to its own.
-    static func atExit(adding arguments: [String]) { state.withLock { $0.arguments = CommandLine.arguments + arguments } }
+    static func scheduleAtExit(adding arguments: [String]) { state.withLock { $0.arguments = CommandLine.arguments + arguments } }
 
-    private static func run() {
+    private static func execIfScheduled() {
         guard case (let program, let arguments?) = state.withLock({ $0 }) else { return }
         // Mark all descriptors close-on-exec, because libraries open some without FD_CLOEXEC.
-        for descriptor in ((try? FileIO.names(in: "/proc/thread-self/fd")) ?? []).compactMap({ Int32($0) }) where descriptor > STDERR_FILENO {
+        for descriptor in ((try? FileIO.entryNames(in: "/proc/thread-self/fd")) ?? []).compactMap({ Int32($0) }) where descriptor > STDERR_FILENO {
             _ = fcntl(descriptor, F_SETFD, FD_CLOEXEC)
         }
         // Reset the signal handling, because `exec` preserves ignored and blocked signals.

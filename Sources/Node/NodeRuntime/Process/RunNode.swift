@@ -32,8 +32,8 @@ package func runNode(
     ready: @escaping @Sendable (NodeEndpoint) -> Void
 ) -> Never {
     Restart.prepare()
-    let log = NodeLog(level: settings.log.level.logging, json: settings.log.format == .json)
-    for warning in settings.warnings + settings.database.unsupportedOptions { log.warning(warning) }
+    let log = NodeLog(level: settings.log.level.loggerLevel, json: settings.log.format == .json)
+    for warning in settings.warnings + settings.database.unsupportedOptionWarnings { log.warning(warning) }
     // A core dump would contain the cluster secret and clients' credentials.
     var noCore = rlimit(rlim_cur: 0, rlim_max: 0)
     if settings.authentication == .accounts || settings.cluster.secret != nil { setrlimit(__rlimit_resource_t(RLIMIT_CORE.rawValue), &noCore) }
@@ -54,18 +54,18 @@ package func runNode(
     private static let slavePorts: ClosedRange<UInt16> = 7002...7999
     private static let slowLogBytesMax = 64 << 20
     /// The delay before a restart, which leaves time to send the reply to the command.
-    private static let lastAnswerMs = 50
+    private static let restartDelayMs = 50
 
     private let loop: EventLoop
     private let log: NodeLog
     private let node: Node
     private let listener: Listener
     /// The operators' Unix socket in the data directory.
-    private var operators: Listener?
+    private var operatorListener: Listener?
     private let mysql, http: ProtocolListeners
     private let signals = Signals()
     private let readSettings: (@Sendable () -> Result<NodeSettings, ConfigProblems>)?
-    private var ready: (@Sendable (NodeEndpoint) -> Void)?
+    private var onReady: (@Sendable (NodeEndpoint) -> Void)?
     private var exitCode = ExitCode.stopped
     private var isRestarting = false
 
@@ -74,13 +74,13 @@ package func runNode(
         _ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodeEndpoint) -> Void
     ) {
         do {
-            let process = try RunningProcess(try SharedSecret.provide(settings, log: log), log, reload)
+            let process = try RunningProcess(try SharedSecret.loadOrCreate(settings, log: log), log, reload)
             current = process
             process.run(interrupted, ready)
         } catch {
             let explanation = (error as? StartProblem)?.explanation ?? (error as? SharedSecret.Problem)?.explanation ?? "\(error)"
             LogWriter.standardError.write("ddbnode: \(explanation)\n")
-            end((error as? StartProblem)?.code ?? ExitCode.failed)
+            flushLogsAndExit((error as? StartProblem)?.code ?? ExitCode.failed)
         }
     }
 
@@ -90,7 +90,7 @@ package func runNode(
     }
 
     /// Gives the listener's callbacks access to the node, which is created after the listener.
-    @LoopActor private final class Door {
+    @LoopActor private final class NodeReference {
         weak var node: Node?
     }
 
@@ -99,22 +99,22 @@ package func runNode(
         self.log = log
         readSettings = reload
         let threads = try ClientThreads(settings)
-        let door = Door()
-        let (listener, directory, host) = try Self.claim(loop, settings, log, door)
+        let door = NodeReference()
+        let (listener, directory, host) = try Self.claimPortAndDirectory(loop, settings, log, door)
         self.listener = listener
-        let address = settings.advertise ?? NodeAddress(host: host, port: listener.port)
+        let address = settings.advertisedAddress ?? NodeAddress(host: host, port: listener.port)
         do throws(MembershipFileError) {
             node = try Node(loop, threads, settings, directory, address: address.description, log: log)
         } catch {
             // A retry cannot fix an invalid member list, so that is a usage error.
-            throw StartProblem(explanation: error.description, code: error.isSystem ? ExitCode.failed : ExitCode.usage)
+            throw StartProblem(explanation: error.description, code: error.isSystemError ? ExitCode.failed : ExitCode.usage)
         }
         do throws(ClientCertificates.Problem) { try node.context.loadCertificates(settings.tls) } catch {
             throw StartProblem(explanation: error.description, code: ExitCode.usage)
         }
         do throws(SystemError) {
-            try AuditLog.node.begin(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax)
-            if !node.context.isWitness { try AuditLog.slow.begin(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax) }
+            try AuditLog.shared.startWriting(directory.path + "/audit.log", bytesMax: settings.log.auditBytesMax)
+            if !node.context.isWitness { try AuditLog.slowQueryLog.startWriting(directory.path + "/slow.log", bytesMax: Self.slowLogBytesMax) }
         } catch {
             throw StartProblem(
                 explanation: "the slow log or the audit log can't be written in \(directory.path): \(error.reason)", code: ExitCode.failed)
@@ -122,8 +122,8 @@ package func runNode(
         door.node = node
         (mysql, http) = (ProtocolListeners(node, .mysql), ProtocolListeners(node, .http))
         do throws(SystemError) {
-            operators = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) { [node] descriptor in
-                node.clients.serveOperator { [peers = node.peers] in TextAcceptor($0, peers).acceptOperator(descriptor) }
+            operatorListener = try Listener(loop, folder: directory.path, name: NodeEndpoint.socketName) { [node] descriptor in
+                node.clients.postToOperatorLoop { [peers = node.peers] in TextAcceptor($0, peers).acceptOperator(descriptor) }
             } exhausted: { [node] _ in
                 node.clients.reportShortage(of: .descriptors)
             }
@@ -132,10 +132,10 @@ package func runNode(
                 "the node can't listen on the socket in its data directory; connect by its address", ["data": directory.path, "why": "\(error)"])
         }
         let problem =
-            mysql.open(node.context.isWitness ? .off : settings.mysql.listen, socket: settings.mysql.socket, besides: listener.port)
-            ?? http.open(settings.http.listen, besides: listener.port)
+            mysql.open(node.context.isWitness ? .off : settings.mysql.listenMode, socket: settings.mysql.socketPath, besides: listener.port)
+            ?? http.open(settings.http.listenMode, besides: listener.port)
         if let problem { throw StartProblem(explanation: problem, code: ExitCode.failed) }
-        (node.reporter.mysqlAddress, node.reporter.httpAddress) = (settings.mysql.advertise ?? mysql.addresses.first, http.addresses.first)
+        (node.reporter.mysqlAddress, node.reporter.httpAddress) = (settings.mysql.advertisedAddress ?? mysql.addresses.first, http.addresses.first)
         node.reporter.endpoints = mysql.endpoints
         log.notice(
             "listening", ["role": settings.role.rawValue, "address": "\(NodeAddress(host: host, port: listener.port))", "data": directory.path])
@@ -143,26 +143,26 @@ package func runNode(
 
     /// Binds the port and opens the data directory. A slave or witness without a configured port takes the first port for which both are
     /// free.
-    private static func claim(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: Door) throws(StartProblem) -> (
+    private static func claimPortAndDirectory(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: NodeReference) throws(StartProblem) -> (
         Listener, NodeDirectory, String
     ) {
-        if let listen = settings.listen {
+        if let listen = settings.listenAddress {
             let listener = try self.listen(loop, listen, log, door)
             do {
-                return (listener, try open(settings, port: listener.port), listen.host)
+                return (listener, try openDataDirectory(settings, port: listener.port), listen.host)
             } catch {
-                throw StartProblem(explanation: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
+                throw StartProblem(explanation: error.description, code: error.isUsageError ? ExitCode.usage : ExitCode.failed)
             }
         }
         for port in slavePorts {
             guard let listener = try? self.listen(loop, NodeAddress(host: "127.0.0.1", port: port), log, door) else { continue }
             do {
-                return (listener, try open(settings, port: port), "127.0.0.1")
+                return (listener, try openDataDirectory(settings, port: port), "127.0.0.1")
             } catch {
                 listener.close()
                 // This port's default data directory belongs to another node. Try the next port, which has a different directory.
-                if settings.data == nil, error.isUsage { continue }
-                throw StartProblem(explanation: error.description, code: error.isUsage ? ExitCode.usage : ExitCode.failed)
+                if settings.dataDirectory == nil, error.isUsageError { continue }
+                throw StartProblem(explanation: error.description, code: error.isUsageError ? ExitCode.usage : ExitCode.failed)
             }
         }
         throw StartProblem(
@@ -170,12 +170,12 @@ package func runNode(
             code: ExitCode.failed)
     }
 
-    private static func listen(_ loop: EventLoop, _ address: NodeAddress, _ log: NodeLog, _ door: Door) throws(StartProblem) -> Listener {
+    private static func listen(_ loop: EventLoop, _ address: NodeAddress, _ log: NodeLog, _ door: NodeReference) throws(StartProblem) -> Listener {
         do throws(SystemError) {
             return try Listener(loop, host: address.host, port: address.port) { descriptor in
-                guard let node = door.node, node.clients.common.slots.beginHandoff(descriptor) else { return _ = close(descriptor) }
-                node.clients.serve { [peers = node.peers] in
-                    $0.environment.common.slots.endHandoff()
+                guard let node = door.node, node.clients.sharedState.slots.beginHandoff(descriptor) else { return _ = close(descriptor) }
+                node.clients.postToNextClientLoop { [peers = node.peers] in
+                    $0.environment.sharedState.slots.endHandoff()
                     TextAcceptor($0, peers).accepted(descriptor)
                 }
             } exhausted: { error in
@@ -191,26 +191,26 @@ package func runNode(
         }
     }
 
-    private static func open(_ settings: NodeSettings, port: UInt16) throws(NodeDirectory.Problem) -> NodeDirectory {
-        try NodeDirectory.open(settings.data ?? "./ddbnode-data/node-\(port)", role: settings.role, id: settings.id, cluster: settings.cluster.name)
+    private static func openDataDirectory(_ settings: NodeSettings, port: UInt16) throws(NodeDirectory.Problem) -> NodeDirectory {
+        try NodeDirectory.open(settings.dataDirectory ?? "./ddbnode-data/node-\(port)", role: settings.role, id: settings.id, cluster: settings.cluster.name)
     }
 
     // MARK: Running
 
     private func run(_ interrupted: @escaping @Sendable () -> Bool, _ ready: @escaping @Sendable (NodeEndpoint) -> Void) {
-        signals.on(SIGTERM) { [unowned self] in stop("SIGTERM") }
-        signals.on(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
-        signals.on(SIGHUP) { [unowned self] in _ = try? reload(by: "SIGHUP") }
-        self.ready = ready
+        signals.addHandler(SIGTERM) { [unowned self] in stop("SIGTERM") }
+        signals.addHandler(SIGINT) { [unowned self] in if !interrupted() { stop("SIGINT") } }
+        signals.addHandler(SIGHUP) { [unowned self] in _ = try? reload(by: "SIGHUP") }
+        self.onReady = ready
         node.start(in: self)
     }
 
     func becameReady() {
-        log.record(
-            "ready", ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.address])
+        log.logAndAudit(
+            "ready", ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.advertisedAddress])
         // The console in the node's own terminal connects as an operator.
-        if operators != nil { return ready?(.folder(node.context.directory.path)) ?? () }
-        if let address = NodeAddress(node.context.address) { ready?(.address(NodeAddress(host: address.host, port: listener.port))) }
+        if operatorListener != nil { return onReady?(.dataDirectory(node.context.directory.path)) ?? () }
+        if let address = NodeAddress(node.context.advertisedAddress) { onReady?(.address(NodeAddress(host: address.host, port: listener.port))) }
     }
 
     func fail(_ reason: String) {
@@ -224,16 +224,16 @@ package func runNode(
 
     func restart() throws(ReplyError) {
         guard !node.context.isStopping else { throw ReplyError(.shuttingDown, "this node is stopping already") }
-        if let obstacle = Restart.obstacle ?? obstacleInSettings() {
+        if let obstacle = Restart.reasonCannotRestart ?? settingsErrorForRestart() {
             throw ReplyError(.badRequest, "the node was not restarted, because it would not start again: \(obstacle)")
         }
-        loop.after(milliseconds: Self.lastAnswerMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
+        loop.after(milliseconds: Self.restartDelayMs) { [self] in if !node.context.isStopping { stop("restart", thenStarts: true) } }
     }
 
-    private func obstacleInSettings() -> String? {
+    private func settingsErrorForRestart() -> String? {
         let new: NodeSettings
         do throws(ConfigProblems) { new = try readSettings?().get() ?? node.context.settings } catch { return error.description }
-        guard new.cluster.secret != nil || !node.context.hasSecret else { return "the cluster secret is missing" }
+        guard new.cluster.secret != nil || !node.context.hasClusterSecret else { return "the cluster secret is missing" }
         guard new.cluster.name == node.context.settings.cluster.name, new.id ?? node.context.id == node.context.id,
             (new.role == .witness) == node.context.isWitness
         else {
@@ -244,8 +244,8 @@ package func runNode(
     }
 
     /// The arguments that keep an automatically chosen port across a restart, because the data directory may be named after it.
-    private var samePort: [String] {
-        let listen = node.context.settings.listen ?? NodeAddress(host: "127.0.0.1", port: 0)
+    private var samePortArguments: [String] {
+        let listen = node.context.settings.listenAddress ?? NodeAddress(host: "127.0.0.1", port: 0)
         return listen.port == 0 ? ["--listen", "\(NodeAddress(host: listen.host, port: listener.port))"] : []
     }
 
@@ -256,22 +256,22 @@ package func runNode(
         if node.context.isStopping {
             // A second stop request exits immediately. The database dies with this process and recovers at its next start.
             log.warning("stopped at once", ["signal": why])
-            Self.end(ExitCode.failed)
+            Self.flushLogsAndExit(ExitCode.failed)
         }
         listener.close()
-        operators?.close()
+        operatorListener?.close()
         mysql.close()
         node.stop(because: why) { [self] in
             log.notice("stopped")
-            if isRestarting { Restart.atExit(adding: samePort) }
-            Self.end(exitCode)
+            if isRestarting { Restart.scheduleAtExit(adding: samePortArguments) }
+            Self.flushLogsAndExit(exitCode)
         }
     }
 
-    private static func end(_ code: Int32) -> Never {
+    private static func flushLogsAndExit(_ code: Int32) -> Never {
         LogWriter.standardError.flush()
-        AuditLog.node.flush()
-        AuditLog.slow.flush()
+        AuditLog.shared.flush()
+        AuditLog.slowQueryLog.flush()
         exit(code)
     }
 
@@ -282,30 +282,30 @@ package func runNode(
             throw ReplyError(.badRequest, message)
         }
         let new: NodeSettings
-        do throws(ConfigProblems) { new = try readSettings().get() } catch { throw notReloaded(error.description) }
-        guard new.cluster.secret != nil || !node.context.hasSecret else {
-            throw notReloaded(
+        do throws(ConfigProblems) { new = try readSettings().get() } catch { throw reportReloadFailure(error.description) }
+        guard new.cluster.secret != nil || !node.context.hasClusterSecret else {
+            throw reportReloadFailure(
                 "the cluster secret is missing\(new.cluster.secretFile.map { ": there is no file \($0)" } ?? "; name it as cluster.secretFile")")
         }
-        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { throw notReloaded(error.description) }
-        let difference = NodeSettings.reloadable(from: node.context.settings, to: new)
-        let (changed, fixed) = (AdminResult.list(difference.changed), AdminResult.list(difference.fixed))
-        NodeLog.setLevel(new.log.level.logging)
-        AuditLog.node.limit(bytesMax: new.log.auditBytesMax)
+        do throws(ClientCertificates.Problem) { try node.context.loadCertificates(new.tls) } catch { throw reportReloadFailure(error.description) }
+        let difference = NodeSettings.changedKeys(from: node.context.settings, to: new)
+        let (changed, fixed) = (AdminResult.commaSeparated(difference.changed), AdminResult.commaSeparated(difference.fixed))
+        NodeLog.setLevel(new.log.level.loggerLevel)
+        AuditLog.shared.setSizeLimit(bytesMax: new.log.auditBytesMax)
         node.reload(new)
-        log.record("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
+        log.logAndAudit("configuration reloaded", ["changed": changed, "need_restart": fixed, "by": cause])
         if !difference.fixed.isEmpty { log.warning("these changes need a restart", ["keys": fixed]) }
         return .reloaded(changed: difference.changed, needRestart: difference.fixed)
     }
 
-    private func notReloaded(_ problems: String) -> ReplyError {
+    private func reportReloadFailure(_ problems: String) -> ReplyError {
         log.error("the configuration was not reloaded", ["problems": problems])
         return ReplyError(.badRequest, "the configuration was not reloaded: \(problems)")
     }
 }
 
 extension LogLevel {
-    fileprivate var logging: Logger.Level {
+    fileprivate var loggerLevel: Logger.Level {
         switch self {
         case .trace: .trace
         case .debug: .debug

@@ -13,11 +13,11 @@ enum SharedSecret {
     }
 
     /// Returns the settings with the secret from `cluster.secretFile`, and creates that file if it is missing.
-    static func provide(_ settings: NodeSettings, log: NodeLog) throws(Problem) -> NodeSettings {
+    static func loadOrCreate(_ settings: NodeSettings, log: NodeLog) throws(Problem) -> NodeSettings {
         guard settings.cluster.secret == nil, let path = settings.cluster.secretFile else { return settings }
         var settings = settings
         do {
-            if try make(path) { log.notice("the cluster secret was created; other nodes on this machine find it there", ["file": path]) }
+            if try createSecretFile(path) { log.notice("the cluster secret was created; other nodes on this machine find it there", ["file": path]) }
             settings.cluster.secret = try SecretFile.read(path)
         } catch {
             let why = (error as? SystemError).map { "\(path): \($0)" } ?? "\(error)"
@@ -29,7 +29,7 @@ enum SharedSecret {
     }
 
     /// Creates the file atomically. Returns false if it exists, which includes another node creating it concurrently.
-    private static func make(_ path: String) throws -> Bool {
+    private static func createSecretFile(_ path: String) throws -> Bool {
         let folder = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
         guard mkdir(folder, 0o700) == 0 || errno == EEXIST else { throw SystemError("mkdir") }
         let draft = "\(path).\(getpid())"

@@ -13,10 +13,10 @@ import Slave
 /// This is needed because a master cannot announce itself to a member whose address has changed.
 @LoopActor final class LeaderSearch {
     /// The search begins after this delay, because an election may be under way.
-    private static let delayMs = 1000
+    private static let searchDelayMs = 1000
 
     private unowned let node: Node
-    private var sinceMs: Int?
+    private var disconnectedSinceMs: Int?
     /// A summary of the last answers, if none came from a leader.
     private var lastAnswers: String?
 
@@ -25,36 +25,36 @@ import Slave
     private var context: NodeContext { node.context }
 
     func tick() {
-        guard let link = node.roles.leaderLink, !link.isJoined, !context.isStopping else { return (sinceMs, lastAnswers) = (nil, nil) }
-        let (since, others) = (sinceMs ?? EventLoop.nowMs(), node.members.others)
-        sinceMs = since
-        guard EventLoop.nowMs() - since >= Self.delayMs, !others.isEmpty else { return }
+        guard let link = node.roles.leaderLink, !link.isJoined, !context.isStopping else { return (disconnectedSinceMs, lastAnswers) = (nil, nil) }
+        let (since, others) = (disconnectedSinceMs ?? EventLoop.nowMs(), node.members.otherMembers)
+        disconnectedSinceMs = since
+        guard EventLoop.nowMs() - since >= Self.searchDelayMs, !others.isEmpty else { return }
         var answers: [NodeID: PeerStatus?] = [:]
         for other in others {
-            node.elections.ask(other.id, .standing) { [self] replies in
-                answers[other.id] = .some(replies?.standing)
-                if let members = replies?.members { node.members.install(members, isFromMaster: false) }
-                if answers.count == others.count { evaluate(answers, of: others) }
+            node.elections.sendRequest(other.id, .peerStatus) { [self] replies in
+                answers[other.id] = .some(replies?.peerStatus)
+                if let members = replies?.memberList { node.members.install(members, isFromMaster: false) }
+                if answers.count == others.count { handlePeerStatuses(answers, of: others) }
             }
         }
     }
 
-    private func evaluate(_ answers: [NodeID: PeerStatus?], of others: [Member]) {
+    private func handlePeerStatuses(_ answers: [NodeID: PeerStatus?], of others: [Member]) {
         let elections = node.elections
-        guard sinceMs != nil, elections.leader == nil, !context.isStopping else { return }
-        let leaders = answers.compactMap { $0.value }.filter { $0.leads && $0.epoch >= elections.epoch }
-        if let leader = leaders.max(by: { $0.epoch < $1.epoch }) { return elections.heardLeader(leader.id, epoch: leader.epoch) }
-        for other in others where answers[other.id] == .some(nil) { elections.missed(other) }
+        guard disconnectedSinceMs != nil, elections.leader == nil, !context.isStopping else { return }
+        let leaders = answers.compactMap { $0.value }.filter { $0.isLeader && $0.epoch >= elections.epoch }
+        if let leader = leaders.max(by: { $0.epoch < $1.epoch }) { return elections.recordLeaderContact(leader.id, epoch: leader.epoch) }
+        for other in others where answers[other.id] == .some(nil) { elections.recordNoResponse(other) }
         // Send this node's member list to the others: no node can be elected while the newest list and the longest log are on different
         // nodes. A former master that yielded to a rival does not send its list, which is no longer valid.
-        for other in others where !context.directory.state.gaveWay { elections.ask(other.id, .members(context.membership.text)) { _ in } }
+        for other in others where !context.directory.state.yieldedToRival { elections.sendRequest(other.id, .memberList(context.membership.text)) { _ in } }
         let parts = others.map { "node \($0.id) at \($0.address) " + (answers[$0.id]?.map { _ in "does not lead" } ?? "does not answer") }
         lastAnswers = parts.joined(separator: ", ")
         context.log.warning("this node finds no master; asking again", ["asked": lastAnswers ?? "-"])
     }
 
     /// A message for `health`. Nil if there is a master, or an election may be under way.
-    var problem: String? {
+    var healthProblem: String? {
         guard !node.roles.isMaster, let lastAnswers else { return nil }
         // A master was found but refused this node's link. That refusal is reported instead.
         if case .refused? = node.roles.leaderLink?.state { return nil }

@@ -15,7 +15,7 @@ import SystemIO
 /// Stores the member lists that this node makes or receives, and tracks whether the node belongs to its cluster.
 @LoopActor final class MembershipKeeper {
     /// A message for `health`, if another running cluster has the same name as this cluster.
-    private(set) var problem: String?
+    private(set) var duplicateClusterProblem: String?
     /// Whether the node started as master on an empty data directory.
     private var isBootstrapNode = false
     private unowned let node: Node
@@ -26,7 +26,7 @@ import SystemIO
     private var directory: NodeDirectory { context.directory }
     private var log: NodeLog { context.log }
 
-    var others: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
+    var otherMembers: [Member] { context.membership.configuration.members.filter { $0.id != context.id } }
 
     func start() { if context.membership.configuration.isKnown { recordListExists() } else { isBootstrapNode = context.settings.role == .master } }
 
@@ -48,14 +48,14 @@ import SystemIO
         guard directory.state.id != nil else { return }
         let list = Membership.parse(text)
         // Accept the member list of a forced promotion only from the promoted master itself.
-        if let list, list.isForced, !context.membership.list.isForced, !isFromMaster { return }
+        if let list, list.isFromForcedPromotion, !context.membership.list.isFromForcedPromotion, !isFromMaster { return }
         if case .master = node.roles.current {
             // A leader keeps its own list. It steps down if the received list has a later epoch.
-            if let list { node.elections.saw(list.configuration.stamp.epoch) }
+            if let list { node.elections.observeEpoch(list.configuration.stamp.epoch) }
             return
         }
-        switch context.membership.offered(text, to: context.identity, isFromMaster: isFromMaster) {
-        case .known: break
+        switch context.membership.evaluateOffer(text, to: context.identity, isFromMaster: isFromMaster) {
+        case .ignored: break
         case .refused(let problem): log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
         case .newer(let list):
             do throws(SystemError) { try context.membership.install(list) } catch {
@@ -71,7 +71,7 @@ import SystemIO
 
     /// Records in the node's state that a member list exists, so that a later start can detect that the list's file is missing.
     private func recordListExists() {
-        do throws(SystemError) { try directory.storeListed() } catch {
+        do throws(SystemError) { try directory.storeHasMemberList() } catch {
             log.warning("the node cannot store that it has a list of members", ["error": "\(error)"])
         }
     }
@@ -89,12 +89,12 @@ import SystemIO
     func removedByMaster() {
         guard !directory.state.isRemoved else { return }
         // The master's refusal is not authenticated. So with a cluster secret, the member list must also show this node as removed.
-        guard !context.hasSecret || context.membership.removed.contains(where: { $0.uuid == directory.state.uuid }) else { return }
-        log.record("this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
+        guard !context.hasClusterSecret || context.membership.removedMembers.contains(where: { $0.uuid == directory.state.uuid }) else { return }
+        log.logAndAudit("this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
         do throws(SystemError) { try directory.storeRemoved(true) } catch {
             log.warning("the node cannot store that it was removed, and asks again after a restart", ["error": "\(error)"])
         }
-        node.clients.tell { $0.closeMasterConnections() }
+        node.clients.broadcast { $0.closeMasterConnections() }
     }
 
     /// Clears a stored removal. This is needed if the master that removed this node failed before another node had the new member list.
@@ -118,15 +118,15 @@ import SystemIO
             node \(peer.id) at \(peer.address) says so
             """
         // A node that has just bootstrapped and has no writes yet exits, because that loses nothing.
-        guard !isBootstrapNode || node.database.wasReady && master.position > .start else {
+        guard !isBootstrapNode || node.database.hasServedClients && master.advertisedPosition > .start else {
             return node.fail(
                 """
                 \(finding). To join it as a new node, empty \(directory.path) and start as a slave: "role": "slave", "master": \
                 "\(peer.address)". To bootstrap another, stop the nodes of the old one first
                 """)
         }
-        guard problem == nil else { return }
-        log.record("two clusters have this name", ["why": finding], as: .error)
-        problem = "There are two clusters: \(finding)."
+        guard duplicateClusterProblem == nil else { return }
+        log.logAndAudit("two clusters have this name", ["why": finding], as: .error)
+        duplicateClusterProblem = "There are two clusters: \(finding)."
     }
 }

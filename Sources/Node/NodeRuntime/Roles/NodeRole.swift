@@ -18,7 +18,7 @@ import Slave
     var master: MasterRole? { if case .master(let master) = self { master } else { nil } }
     var slave: SlaveRole? { if case .slave(let slave) = self { slave } else { nil } }
 
-    var active: (any ActiveRole)? {
+    var activeRole: (any ActiveRole)? {
         switch self {
         case .none: nil
         case .master(let master): master
@@ -36,12 +36,12 @@ import Slave
     }
 
     /// The role that determines which statements clients may run.
-    var statementRole: Role { master?.role ?? .slave }
+    var statementRole: Role { master?.statementRole ?? .slave }
 
-    var history: LogHistory? {
+    var logHistory: LogHistory? {
         switch self {
         case .none, .witness: nil
-        case .master(let master): master.history
+        case .master(let master): master.logHistory
         case .slave(let slave): slave.journal.history
         }
     }

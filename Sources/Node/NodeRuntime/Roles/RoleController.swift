@@ -21,19 +21,19 @@ import Telemetry
 /// Owns the node's role: chooses it at startup, and changes it as the election decides.
 @LoopActor final class RoleController {
     /// A former role's object is kept alive this long, because its pending callbacks refer to it without retaining it.
-    private static let retirementMs = 60_000
+    private static let formerRoleRetentionMs = 60_000
 
     private(set) var current = NodeRole.none { didSet { node.clients.nodeChanged() } }
     /// How often the node has become master or stopped being master.
-    private(set) var changes = 0 { didSet { node.clients.nodeChanged() } }
+    private(set) var roleChangeCount = 0 { didSet { node.clients.nodeChanged() } }
     /// Whether a former master's database is being killed, so that it can restart with a slave's settings.
-    private(set) var isHalting = false
-    let search: LeaderSearch
-    let unfitMaster: UnhealthyMasterHandover
+    private(set) var isFencingDatabase = false
+    let leaderSearch: LeaderSearch
+    let unhealthyHandover: UnhealthyMasterHandover
     private unowned let node: Node
     private let context: NodeContext
 
-    init(_ node: Node) { (self.node, context, search, unfitMaster) = (node, node.context, LeaderSearch(node), UnhealthyMasterHandover(node)) }
+    init(_ node: Node) { (self.node, context, leaderSearch, unhealthyHandover) = (node, node.context, LeaderSearch(node), UnhealthyMasterHandover(node)) }
 
     private var elections: ElectionDriver { node.elections }
     private var directory: NodeDirectory { context.directory }
@@ -50,14 +50,14 @@ import Telemetry
     }
 
     var masterAddress: NodeAddress? {
-        if isMaster { return NodeAddress(context.address) }
+        if isMaster { return NodeAddress(context.advertisedAddress) }
         if let leader = elections.leader, leader != context.id, let member = configuration.member(leader) { return elections.address(of: member) }
-        return context.hasAutomaticFailover ? nil : leaderLink?.address
+        return context.hasAutomaticFailover ? nil : leaderLink?.leaderAddress
     }
 
     /// The database's `server_id`. On a master it encodes the epoch and the node ID. On a slave it is a value that no logged transaction has.
     var serverID: UInt32 {
-        (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.server : nil) ?? WriterID.idle(context.id)
+        (isMaster ? WriterID(epoch: elections.epoch, node: context.id)?.serverID : nil) ?? WriterID.nonMasterServerID(context.id)
     }
 
     // MARK: Starting
@@ -69,7 +69,7 @@ import Telemetry
         guard node.database.createServer() else { return }
         elections.start()
         guard mayLeadUnelected else {
-            if directory.state.wrote, !context.hasAutomaticFailover {
+            if directory.state.wasMaster, !context.hasAutomaticFailover {
                 context.log.warning(
                     "this node was master when it stopped, but does not resume that role automatically; see .promote", ["why": reasonNotToLead])
             }
@@ -81,35 +81,35 @@ import Telemetry
 
     private func becomeWitness() {
         elections.start()
-        let witness = WitnessRole(node, master: context.settings.master)
+        let witness = WitnessRole(node, master: context.settings.masterAddress)
         current = .witness(witness)
         witness.begin()
-        node.database.serveWithoutDatabase()
+        node.database.unblockClients()
     }
 
     /// Whether this node bootstraps the cluster, or was the master of a cluster without automatic failover.
     private var mayLeadUnelected: Bool {
         let state = directory.state
-        guard !state.gaveWay else { return false }
+        guard !state.yieldedToRival else { return false }
         let start = UnelectedLeadership(
-            isBootstrapNode: context.settings.role == .master, wrote: state.wrote, hardState: state.hardState,
-            mayLackWhatItSent: directory.mayLackWhatItSent, othersMayElect: state.othersMayElect, isUnsettled: state.unsettled != nil)
+            isBootstrapNode: context.settings.role == .master, wrote: state.wasMaster, hardState: state.hardState,
+            mayLackWhatItSent: directory.mayHaveLostSentWrites, othersMayElect: state.othersMayElect, isUnsettled: state.inDoubtWritesEnd != nil)
         return start.isAllowed(context.id, configuration, context.electionRules)
     }
 
     private var reasonNotToLead: String {
-        if directory.mayLackWhatItSent { return "its machine went down meanwhile, and other nodes may have writes that it lost" }
+        if directory.mayHaveLostSentWrites { return "its machine went down meanwhile, and other nodes may have writes that it lost" }
         if directory.state.othersMayElect { return "nodes that don't know the last list of members may have chosen another master" }
         return "it is not a voter, or has heard of a later master"
     }
 
     private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
-        let (others, before) = (node.members.others, elections.epoch)
+        let (others, before) = (node.members.otherMembers, elections.epoch)
         guard !others.isEmpty else { return done(false) }
         var left = others.count
         for other in others {
-            elections.ask(other.id, .standing) { [self] replies in
-                if let epoch = replies?.standing?.epoch, epoch > before { elections.saw(epoch) }
+            elections.sendRequest(other.id, .peerStatus) { [self] replies in
+                if let epoch = replies?.peerStatus?.epoch, epoch > before { elections.observeEpoch(epoch) }
                 left -= 1
                 if left == 0 { done(elections.epoch > before) }
             }
@@ -119,47 +119,47 @@ import Telemetry
     private func leadUnelected() {
         context.replicationLog.syncBinlog()
         guard let master = MasterRole(node, epoch: elections.epoch, takingOver: nil) else { return }
-        elections.leadUnelected()
+        elections.leadWithoutElection()
         current = .master(master)
         master.begin()
         startMasterDatabase()
         context.neverRestartDatabase()
     }
 
-    private func startMasterDatabase() { context.database.server?.start(DatabaseServer.ServerStart(role: .master, serverID: serverID)) }
+    private func startMasterDatabase() { context.database.server?.start(DatabaseServer.StartParameters(role: .master, serverID: serverID)) }
 
     private func becomeSlave() {
         SlaveStartup(context: context, snapshots: node.snapshots, fail: node.fail) { [self] replica, divergence in
             follow(replica)
-            if let divergence { current.slave?.diverged(divergence) }
+            if let divergence { current.slave?.rebuildDivergedDatabase(divergence) }
         }.run()
     }
 
     private func follow(_ replica: Replica) {
         guard !context.isStopping else { return }
         let leader = elections.leader.flatMap { configuration.member($0) }
-        let slave = SlaveRole(node, replica, master: leader?.address ?? context.settings.master)
+        let slave = SlaveRole(node, replica, master: leader?.address ?? context.settings.masterAddress)
         current = .slave(slave)
         slave.begin()
         node.database.roleChanged()
     }
 
-    private func retire(_ role: any ActiveRole) { context.loop.after(milliseconds: Self.retirementMs) { withExtendedLifetime(role) {} } }
+    private func retainFormerRole(_ role: any ActiveRole) { context.loop.after(milliseconds: Self.formerRoleRetentionMs) { withExtendedLifetime(role) {} } }
 
     // MARK: Events
 
     /// The takeover is complete, and the database accepts writes.
     func becameMaster() {
-        changes += 1
+        roleChangeCount += 1
         node.database.openForClients()
-        node.clients.tell { $0.masterChanged() }
-        if let change = elections.loss.change(nowMs: EventLoop.nowMs()) { node.observer.record(change, in: elections.epoch) }
+        node.clients.broadcast { $0.masterChanged() }
+        if let change = elections.failoverTimer.masterChange(nowMs: EventLoop.nowMs()) { node.monitor.recordMasterChange(change, in: elections.epoch) }
     }
 
     func databaseHalted() {
         guard !context.isStopping else { return }
-        if isHalting {
-            isHalting = false
+        if isFencingDatabase {
+            isFencingDatabase = false
             return becomeSlave()
         }
         // Automatic failover had disabled restarts of the database. This node is still master, so no other node took over: restart it.
@@ -167,60 +167,60 @@ import Telemetry
     }
 
     /// Ends a split brain after this node was promoted by force. The node resigns, and does not vote until its log matches the rival master's.
-    func giveWay(to rival: NodeID) {
-        do throws(SystemError) { try directory.keep(gaveWay: true) } catch {
+    func yieldLeadership(to rival: NodeID) {
+        do throws(SystemError) { try directory.store(gaveWay: true) } catch {
             return context.log.error(
                 "this node must yield to the other nodes' master, but can't store that; trying again", ["master": "\(rival)", "error": "\(error)"])
         }
-        context.log.record(
+        context.log.logAndAudit(
             "the others were only cut off, and went on with a master of their own: this node, made master by force, gives way; "
                 + "what it wrote without them is kept in \(directory.path)/cut-off", ["master": "\(rival)"], as: .error)
         elections.resign(.othersWentOn(rival))
     }
 
     func logMatchesMaster() {
-        do throws(SystemError) { try directory.keep(gaveWay: false) } catch {
+        do throws(SystemError) { try directory.store(gaveWay: false) } catch {
             context.log.warning("this node cannot store that it may vote again, and abstains until its next link", ["error": "\(error)"])
         }
     }
 }
 
 extension RoleController: ElectionDelegate {
-    var standing: VoterState? { standing(isAsked: node.admin.promotion?.isDeciding ?? false) }
+    var voterState: VoterState? { voterState(isAsked: node.admin.promotion?.hasPolledPeers ?? false) }
 
-    func standing(isAsked: Bool) -> VoterState? {
-        if directory.state.gaveWay, node.admin.promotion?.isForced != true { return nil }
+    func voterState(isAsked: Bool) -> VoterState? {
+        if directory.state.yieldedToRival, node.admin.promotion?.isForced != true { return nil }
         switch current {
         case .none: return nil
         case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
         case .witness(let witness):
-            return VoterState(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.trusted)
+            return VoterState(logEnd: LogEnd(Position.start), configuration: configuration, isElectable: false, trusted: witness.inSyncNodes)
         case .slave(let slave):
             let replica = slave.replica
-            guard replica.isLogKnown else { return nil }
+            guard replica.isLogEndKnown else { return nil }
             // A journal that has not been compared with the database yet may have to be reset, so the node should not campaign with it.
-            let fits = replica.isReconciled || replica.isWaitingForVerdict || replica.databaseFailure != nil
+            let fits = replica.isReconciled || replica.isAwaitingInDoubtOutcome || replica.databaseStartFailure != nil
             // While failover is paused, only the master that it was paused for campaigns automatically.
-            let standsByItself = context.hasAutomaticFailover && directory.state.pausedFor ?? context.id == context.id
+            let standsByItself = context.hasAutomaticFailover && directory.state.failoverPausedFor ?? context.id == context.id
             let candidacy = Candidacy(
                 isWanted: standsByItself || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
             return VoterState(
-                logEnd: LogEnd(replica.logEnd), acknowledged: slave.shortLog.acknowledged, configuration: configuration,
+                logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, configuration: configuration,
                 isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe)
         }
     }
 
-    func began(_ epoch: Epoch) { leaderLink?.began(epoch) }
+    func epochBegan(_ epoch: Epoch) { leaderLink?.epochBegan(epoch) }
     func install(members text: String) { node.members.install(text, isFromMaster: false) }
-    func keep(_ record: InSyncRecord) -> InSyncRecord? { if case .witness(let witness) = current { witness.keep(record) } else { nil } }
+    func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? { if case .witness(let witness) = current { witness.storeInSyncRecord(record) } else { nil } }
 
-    func lead(_ epoch: Epoch) {
+    func startLeading(_ epoch: Epoch) {
         guard case .slave(let slave) = current else { return elections.resign(.stopping) }
-        node.admin.pause.masterChanged(to: context.id)
+        node.admin.failoverPause.masterChanged(to: context.id)
         slave.stop()
-        retire(slave)
+        retainFormerRole(slave)
         // Wait until all data from the previous master is written to the journal or dropped. Only then is the end of the log known.
-        slave.journal.settled { [self] in
+        slave.journal.whenIdle { [self] in
             guard elections.isLeader, elections.epoch == epoch, current.slave === slave else { return }
             guard let master = MasterRole(node, epoch: epoch, takingOver: slave.replica) else { return elections.resign(.stopping) }
             current = .master(master)
@@ -233,26 +233,26 @@ extension RoleController: ElectionDelegate {
         node.clients.nodeChanged()
         node.admin.switchover?.leaderChanged(to: leader)
         guard let leader else { return }
-        node.admin.pause.masterChanged(to: leader)
+        node.admin.failoverPause.masterChanged(to: leader)
         // If the leader is not in the member list, its address is known only from an existing replication link.
         if let member = configuration.member(leader) { leaderLink?.follow(elections.address(of: member), leader) }
-        if case .slave = current { node.clients.tell { $0.masterChanged() } }
+        if case .slave = current { node.clients.broadcast { $0.masterChanged() } }
     }
 
     func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {
         guard !context.isStopping else { return }
-        context.log.record("no longer master", ["epoch": "\(epoch)", "why": why.reason], as: .warning)
+        context.log.logAndAudit("no longer master", ["epoch": "\(epoch)", "why": why.reason], as: .warning)
         switch current {
         case .none, .witness: break
         // The node lost the leadership before its takeover began, so it still has its slave role.
         case .slave(let slave):
-            retire(slave)
+            retainFormerRole(slave)
             follow(slave.replica)
         case .master(let master):
-            let (untouched, touched) = (master.untouchedReplica, master.touchedReplica)
+            let (untouched, touched) = (master.replicaStillSlave, master.replicaBeingPromoted)
             master.stop()
             touched?.close()
-            retire(master)
+            retainFormerRole(master)
             if let untouched { follow(untouched) } else { fenceDatabase(why) }
         }
     }
@@ -260,12 +260,12 @@ extension RoleController: ElectionDelegate {
     /// Kills the database, so that no commit that waits for a quorum can complete. The database then restarts with a slave's settings.
     private func fenceDatabase(_ why: StepDownReason) {
         current = .none
-        changes += 1
-        context.replicationLog.leaveJournal()
+        roleChangeCount += 1
+        context.replicationLog.detachJournal()
         node.database.disconnect(ReplyError(.notReady, "node \(context.id) is no longer master (\(why.reason)); try again shortly"))
-        context.applied.startOver()
-        node.clients.tell { $0.masterChanged() }
-        isHalting = true
+        context.appliedPosition.reset()
+        node.clients.broadcast { $0.masterChanged() }
+        isFencingDatabase = true
         // Publish now, so that sessions know the reason before their database connections break. The usual publication at the end of this
         // event loop iteration could be delayed by syncing the new epoch to disk.
         node.clients.publishNow()
@@ -274,9 +274,9 @@ extension RoleController: ElectionDelegate {
 }
 
 extension RoleController: VerifyDelegate, SnapshotDonor {
-    func nodes() -> [NodeStatus] { current.active?.nodes() ?? [] }
+    func nodes() -> [NodeStatus] { current.activeRole?.nodes() ?? [] }
     var applyPause: (any ApplyPause)? { current.slave?.replica.applyHold }
-    var copied: (any CopiedReplica)? { current.slave?.replica }
+    var replicaToCopy: (any CopiedReplica)? { current.slave?.replica }
 
     var snapshotRefusal: String? {
         switch current {

@@ -26,10 +26,10 @@ import SystemIO
             do {
                 let journal = try result.get()
                 journal.logFindings(context.log)
-                do throws(SystemError) { try directory.storeMarksJournal() } catch { return fail("the node's state can't be stored: \(error)") }
+                do throws(SystemError) { try directory.storeHasJournalMark() } catch { return fail("the node's state can't be stored: \(error)") }
                 // If the journal was lost, import the binlog again. The journal is needed to decide whether the last writes as master are kept.
-                let isLost = directory.state.unsettled != nil && journal.isEmptyAndNew
-                guard directory.state.wrote || isLost else { return done(try Replica(context, journal, snapshots), nil) }
+                let isLost = directory.state.inDoubtWritesEnd != nil && journal.isEmptyAndNew
+                guard directory.state.wasMaster || isLost else { return done(try Replica(context, journal, snapshots), nil) }
                 importBinlog(into: journal)
             } catch let problem as JournalProblem {
                 fail("the journal can't be opened: \(problem)")
@@ -47,12 +47,12 @@ import SystemIO
                 context.log.notice(
                     "this node's writes as master were imported into its journal", ["after": "\(outcome.start)", "upto": "\(outcome.end)"])
                 do {
-                    try directory.keep(unsettled: outcome.end)
+                    try directory.store(unsettled: outcome.end)
                     done(try Replica(context, journal, snapshots), nil)
                 } catch {
-                    retry(journal, "\(error)")
+                    retryImport(journal, "\(error)")
                 }
-            case .failure(.system(let file, let error)): retry(journal, "\(JournalProblem.system(file, error))")
+            case .failure(.system(let file, let error)): retryImport(journal, "\(JournalProblem.system(file, error))")
             case .failure(let problem): abandonBinlog(journal, problem)
             }
         }
@@ -61,20 +61,20 @@ import SystemIO
     /// Gives up on a corrupt binlog, which a retry cannot repair. The node no longer knows which writes it acknowledged, so it abstains from
     /// elections, and its database is rebuilt.
     private func abandonBinlog(_ journal: Journal, _ problem: JournalProblem) {
-        journal.forgetPromise { failure in
+        journal.markAcknowledgedUnknown { failure in
             guard !context.isStopping else { return }
-            if let failure { return retry(journal, "\(failure)") }
+            if let failure { return retryImport(journal, "\(failure)") }
             do {
                 let replica = try Replica(context, journal, snapshots)
-                replica.isGivenUp = true
+                replica.isAwaitingSnapshot = true
                 done(replica, "the binlog of its database, which was the master's, can't be read: \(problem)")
             } catch {
-                retry(journal, "\(error)")
+                retryImport(journal, "\(error)")
             }
         }
     }
 
-    private func retry(_ journal: Journal, _ reason: String) {
+    private func retryImport(_ journal: Journal, _ reason: String) {
         context.log.error("this node's writes as master can't be imported into its journal; trying again", ["why": reason])
         context.loop.after(milliseconds: Self.retryMs) { if !context.isStopping { importBinlog(into: journal) } }
     }

@@ -15,7 +15,7 @@ import PeerTransport
     private static let retryMs = 2000
 
     private unowned let node: Node
-    private var lastState: MemberState?
+    private var lastFailureState: MemberState?
     private var lastAttemptMs: Int?
     private var hasTriedSwitchover = false
     private var hasReportedNoCandidate = false
@@ -24,27 +24,27 @@ import PeerTransport
 
     private var context: NodeContext { node.context }
 
-    private var failure: (state: MemberState, reason: String)? {
-        context.probe.trouble.map { ($0.state, $0.explanation) } ?? node.roles.current.master?.takeover?.cause.map { (.applyFailed, $0) }
+    private var databaseFailure: (state: MemberState, reason: String)? {
+        context.probe.healthProblem.map { ($0.memberState, $0.explanation) } ?? node.roles.current.master?.takeover?.cannotServeReason.map { (.applyFailed, $0) }
     }
 
     /// Call this every half second.
-    func look() {
-        guard let (state, reason) = failure else { return recovered() }
-        if lastState != state { context.log.record("the database can't do its work", ["why": reason], as: .error) }
-        lastState = state
-        guard let master = node.roles.current.master, context.hasAutomaticFailover, !node.admin.pause.isPaused, node.admin.switchover == nil,
+    func handOverIfUnhealthy() {
+        guard let (state, reason) = databaseFailure else { return resetAfterRecovery() }
+        if lastFailureState != state { context.log.logAndAudit("the database can't do its work", ["why": reason], as: .error) }
+        lastFailureState = state
+        guard let master = node.roles.current.master, context.hasAutomaticFailover, !node.admin.failoverPause.isPaused, node.admin.switchover == nil,
             lastAttemptMs.map({ EventLoop.nowMs() - $0 >= Self.retryMs }) ?? true
         else { return }
-        guard let bestCandidate = master.bestCandidate else { return reportNoCandidate() }
+        guard let bestCandidate = master.bestFailoverCandidate else { return reportNoCandidate() }
         lastAttemptMs = EventLoop.nowMs()
         if state == .diskFull, !hasTriedSwitchover, node.roles.isMaster {
             hasTriedSwitchover = true
             return node.admin.switchOver(to: bestCandidate.id) { [self] in if case .failure = $0 { lastAttemptMs = nil } }
         }
-        context.log.record(
+        context.log.logAndAudit(
             "handing over to a node whose database works", ["to": "\(bestCandidate.id)@\(bestCandidate.address)", "why": reason], as: .warning)
-        node.elections.handOver(to: bestCandidate.id, waitedMs: context.probe.silentMs, trouble: reason)
+        node.elections.handOver(to: bestCandidate.id, waitedMs: context.probe.unansweredPingMs, trouble: reason)
     }
 
     private func reportNoCandidate() {
@@ -53,8 +53,8 @@ import PeerTransport
         context.log.warning("this master can't hand over", ["why": "no up-to-date slave has a working database; .nodes shows their states"])
     }
 
-    private func recovered() {
-        if lastState != nil { context.log.record("the database does its work again") }
-        (lastState, lastAttemptMs, hasTriedSwitchover, hasReportedNoCandidate) = (nil, nil, false, false)
+    private func resetAfterRecovery() {
+        if lastFailureState != nil { context.log.logAndAudit("the database does its work again") }
+        (lastFailureState, lastAttemptMs, hasTriedSwitchover, hasReportedNoCandidate) = (nil, nil, false, false)
     }
 }

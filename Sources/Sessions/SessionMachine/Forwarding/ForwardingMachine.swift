@@ -22,21 +22,21 @@ package struct ForwardingMachine {
         case error(ReplyError)
     }
 
-    package enum Disposition { case relay, discard, protocolViolation }
+    package enum ReplyDisposition { case relay, discard, protocolViolation }
 
     /// The session's settings that its connection to the master must have too.
-    package struct Client {
+    package struct ClientSettings {
         let hasAccount: Bool
         let options: LoginOptions
         let isDriver: Bool
         let database: [UInt8]?
 
         package init(_ session: borrowing SessionState, hasAccount: Bool) {
-            (self.hasAccount, options, isDriver, database) = (hasAccount, session.options, session.isDriver, session.local.database)
+            (self.hasAccount, options, isDriver, database) = (hasAccount, session.loginOptions, session.isDriverClient, session.local.database)
         }
     }
 
-    private enum Link { case closed, connecting, open }
+    private enum ConnectionPhase { case closed, connecting, open }
 
     /// One request of the session, with the steps that precede it.
     private struct Exchange {
@@ -48,117 +48,117 @@ package struct ForwardingMachine {
         var commitID: TransactionID?
         var isInterrupted = false
         /// The end of the first step's reply, if it has arrived.
-        var end: ReplyEnd?
+        var replyEnd: ReplyEnd?
         /// Whether the client has received part of the first step's reply.
-        var hasRelayed = false
+        var hasRelayedReply = false
 
-        var error: ReplyError? { if case .error(let error)? = end { error } else { nil } }
+        var error: ReplyError? { if case .error(let error)? = replyEnd { error } else { nil } }
     }
 
     package private(set) var session = ForwardedState()
-    private var link = Link.closed
-    private var progress = ReplayProgress()
-    private var exchange: Exchange?
+    private var connectionPhase = ConnectionPhase.closed
+    private var replayProgress = ReplayProgress()
+    private var currentExchange: Exchange?
     /// The session state that was lost with a connection, until `SessionState` records the loss.
-    private var lost: PinReasons = []
+    private var unrecordedLostPins: PinReasons = []
 
-    package var isIdle: Bool { exchange == nil }
+    package var isIdle: Bool { currentExchange == nil }
     /// Whether the master may be running the client's request.
-    package var isRequestInFlight: Bool { link == .open && exchange?.steps.first?.isRelayed == true }
+    package var isRequestInFlight: Bool { connectionPhase == .open && currentExchange?.steps.first?.isReplyRelayed == true }
 
     // MARK: Requests
 
-    package mutating func execute(_ execution: Execution, for client: Client) -> [Action] {
+    package mutating func execute(_ execution: Execution, for client: ClientSettings) -> [Action] {
         if session.isLossUnreported {
             session.isLossUnreported = false
             return [.finish(.stateLost)]
         }
-        let replay = progress.openingSteps(hasAccount: client.hasAccount) + progress.steps(to: client, session, execution.consistency)
-        let steps = replay + execution.prelude + [.statement(execution.statement)]
-        return begin(Exchange(steps: steps, isStatement: true, isIdempotent: execution.isIdempotent, commitID: execution.commitID))
+        let replay = replayProgress.openingSteps(hasAccount: client.hasAccount) + replayProgress.missingSteps(to: client, session, execution.consistency)
+        let steps = replay + execution.precedingSteps + [.statement(execution.statement)]
+        return beginExchange(Exchange(steps: steps, isStatement: true, isIdempotent: execution.isIdempotent, commitID: execution.commitID))
     }
 
-    package mutating func request(_ step: ForwardingStep, hasAccount: Bool) -> [Action] {
-        begin(Exchange(steps: progress.openingSteps(hasAccount: hasAccount) + [step]))
+    package mutating func sendStatelessRequest(_ step: ForwardingStep, hasAccount: Bool) -> [Action] {
+        beginExchange(Exchange(steps: replayProgress.openingSteps(hasAccount: hasAccount) + [step]))
     }
 
     /// Kills the current request. A request that has not been sent yet is dropped.
-    package mutating func interrupted() -> [Action] {
-        guard let first = exchange?.steps.first else { return [] }
-        if link == .open, first.isRelayed { return [.sendInterrupt] }
+    package mutating func interruptRequest() -> [Action] {
+        guard let first = currentExchange?.steps.first else { return [] }
+        if connectionPhase == .open, first.isReplyRelayed { return [.sendInterrupt] }
         // Once the master has the transaction ID, the statement must follow, or the next one would get that ID.
-        if first.belongsToRequest { exchange?.isInterrupted = true } else { exchange?.steps.removeAll(where: \.belongsToRequest) }
+        if first.belongsToRequest { currentExchange?.isInterrupted = true } else { currentExchange?.steps.removeAll(where: \.belongsToRequest) }
         return []
     }
 
-    private mutating func begin(_ new: Exchange) -> [Action] {
-        exchange = new
-        guard link == .closed else { return sendNext() }
-        link = .connecting
+    private mutating func beginExchange(_ new: Exchange) -> [Action] {
+        currentExchange = new
+        guard connectionPhase == .closed else { return sendNextStep() }
+        connectionPhase = .connecting
         return [.connect]
     }
 
-    private mutating func sendNext() -> [Action] {
-        guard let step = exchange?.steps.first else { return finish(.rejected(.interrupted)) }
-        exchange?.end = nil
-        exchange?.hasRelayed = false
-        return step.isRelayed && exchange?.isInterrupted == true ? [.send(step), .sendInterrupt] : [.send(step)]
+    private mutating func sendNextStep() -> [Action] {
+        guard let step = currentExchange?.steps.first else { return finishExchange(.rejected(.interrupted)) }
+        currentExchange?.replyEnd = nil
+        currentExchange?.hasRelayedReply = false
+        return step.isReplyRelayed && currentExchange?.isInterrupted == true ? [.send(step), .sendInterrupt] : [.send(step)]
     }
 
-    private mutating func finish(_ outcome: ExecutionOutcome) -> [Action] {
-        exchange = nil
+    private mutating func finishExchange(_ outcome: ExecutionOutcome) -> [Action] {
+        currentExchange = nil
         return [.finish(outcome)]
     }
 
     // MARK: Replies
 
     package mutating func connected() -> [Action] {
-        link = .open
-        return sendNext()
+        connectionPhase = .open
+        return sendNextStep()
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
-    package mutating func greeted() -> [Action]? {
-        guard case .greeting? = exchange?.steps.first else { return nil }
-        progress.succeeded(.greeting)
-        exchange?.steps.removeFirst()
-        return sendNext()
+    package mutating func greetingAccepted() -> [Action]? {
+        guard case .greeting? = currentExchange?.steps.first else { return nil }
+        replayProgress.recordSuccess(.greeting)
+        currentExchange?.steps.removeFirst()
+        return sendNextStep()
     }
 
     /// Decides what to do with one part of a reply. `end` is nil if more parts follow.
-    package mutating func received(_ end: ReplyEnd?) -> Disposition {
+    package mutating func replyPartReceived(_ end: ReplyEnd?) -> ReplyDisposition {
         // This is the fast path for result rows.
-        if end == nil, exchange?.hasRelayed == true { return .relay }
-        guard let step = exchange?.steps.first else { return .protocolViolation }
+        if end == nil, currentExchange?.hasRelayedReply == true { return .relay }
+        guard let step = currentExchange?.steps.first else { return .protocolViolation }
         if case .greeting = step { return .protocolViolation }
-        if let end { exchange?.end = end }
+        if let end { currentExchange?.replyEnd = end }
         // A `notMaster` error is hidden from the client, because the statement will be sent to the next master.
-        guard step.isRelayed, exchange?.hasRelayed == true || exchange?.error?.code != .node(.notMaster) else { return .discard }
-        exchange?.hasRelayed = true
+        guard step.isReplyRelayed, currentExchange?.hasRelayedReply == true || currentExchange?.error?.code != .node(.notMaster) else { return .discard }
+        currentExchange?.hasRelayedReply = true
         return .relay
     }
 
     /// Completes a step when the master reports the session's state, as it does after every reply. Returns nil if no reply came first.
-    package mutating func settled(pins: PinReasons, mode: LexicalMode) -> [Action]? {
-        guard let current = exchange, let step = current.steps.first, let end = current.end else { return nil }
+    package mutating func sessionStateReported(pins: PinReasons, mode: LexicalMode) -> [Action]? {
+        guard let current = currentExchange, let step = current.steps.first, let end = current.replyEnd else { return nil }
         // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
-        if case .node? = current.error?.code { lost.formUnion(session.exclusivePins.subtracting(pins)) }
-        (session.pins, session.mode) = (pins, mode)
+        if case .node? = current.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
+        (session.pins, session.lexicalMode) = (pins, mode)
         if current.error?.code == .node(.connectionLost), pins.isEmpty {
-            progress.databaseStateLost()
-            (session.isAutocommitOff, session.prepared, session.hasDiverged) = (false, PreparedStatements(), false)
+            replayProgress.databaseStateLost()
+            (session.isAutocommitOff, session.preparedStatements, session.hasMasterOnlySettings) = (false, PreparedStatements(), false)
         }
-        exchange?.steps.removeFirst()
+        currentExchange?.steps.removeFirst()
         if case .commitID(let id) = step { return commitIDStored(id, error: current.error) }
-        if step.isRelayed {
-            guard current.hasRelayed else { return abandon(reason: "the node there is no longer master") }
-            if case .result(let result) = end, let position = result.position { session.lastWrite = max(session.lastWrite, position) }
-            return finish(Self.outcome(end))
+        if step.isReplyRelayed {
+            guard current.hasRelayedReply else { return abandonConnection(reason: "the node there is no longer master") }
+            if case .result(let result) = end, let position = result.position { session.lastWritePosition = max(session.lastWritePosition, position) }
+            return finishExchange(Self.outcome(end))
         }
-        if let error = current.error { return rejected(step, error) }
-        if case .outcome = step { return finish(Self.outcome(end)) }
-        progress.succeeded(step)
-        return sendNext()
+        if let error = current.error { return precedingStepRejected(step, error) }
+        if case .outcome = step { return finishExchange(Self.outcome(end)) }
+        replayProgress.recordSuccess(step)
+        return sendNextStep()
     }
 
     private static func outcome(_ end: ReplyEnd) -> ExecutionOutcome {
@@ -171,31 +171,31 @@ package struct ForwardingMachine {
 
     /// If the ID could not be stored, the COMMIT goes ahead without it, unless the failure ended the transaction.
     private mutating func commitIDStored(_ id: TransactionID, error: ReplyError?) -> [Action] {
-        if error == nil { exchange?.commitID = id }
-        guard var error, !session.pins.contains(.transaction) else { return sendNext() }
-        if error.code == .node(.connectionLost) { return finish(.stateLost) }
-        (lost, error.isRolledBack) = ([], true)
-        return finish(.rejected(error))
+        if error == nil { currentExchange?.commitID = id }
+        guard var error, !session.pins.contains(.transaction) else { return sendNextStep() }
+        if error.code == .node(.connectionLost) { return finishExchange(.stateLost) }
+        (unrecordedLostPins, error.isRolledBack) = ([], true)
+        return finishExchange(.rejected(error))
     }
 
     /// The master refused a step that precedes the request, which then fails with that error.
-    private mutating func rejected(_ step: ForwardingStep, _ error: ReplyError) -> [Action] {
+    private mutating func precedingStepRejected(_ step: ForwardingStep, _ error: ReplyError) -> [Action] {
         switch error.code == .node(.notMaster) ? .greeting : step {
         case .greeting, .options, .autocommitOff, .consistency, .transactionID, .statement, .closeCursor:
-            return abandon(reason: "the master answered \(error.explanation)")
+            return abandonConnection(reason: "the master answered \(error.codeAndMessage)")
         case .login:
-            closeLink()
-            let denied = ReplyError(.auth, "the master does not let this account in (\(error.text)); this was not run")
-            return [.disconnect] + finish(.rejected(error.code == .node(.auth) ? denied : error))
-        case .outcome, .commitID: return finish(.rejected(error))
-        case .database: return finish(.rejected(error.adding("the master's answer to this session's USE; this was not run")))
+            resetConnectionState()
+            let denied = ReplyError(.auth, "the master does not let this account in (\(error.messageText)); this was not run")
+            return [.disconnect] + finishExchange(.rejected(error.code == .node(.auth) ? denied : error))
+        case .outcome, .commitID: return finishExchange(.rejected(error))
+        case .database: return finishExchange(.rejected(error.addingContext("the master's answer to this session's USE; this was not run")))
         case .setting(let sql):
             let text = String(decoding: sql.prefix(80).filter { $0 >= 0x20 }, as: UTF8.self)
-            guard error.isPermanent else { return finish(.rejected(error.adding("the master's answer to this session's \(text); this was not run"))) }
+            guard error.isPermanent else { return finishExchange(.rejected(error.addingContext("the master's answer to this session's \(text); this was not run"))) }
             // The refused setting is dropped. Otherwise it would be replayed before every later statement and make each one fail.
-            session.settings.remove(at: progress.settingCount)
+            session.setStatements.remove(at: replayProgress.replayedSettingCount)
             let note = "the master's answer to this session's \(text), which does not count there from now on; this was not run"
-            return finish(.rejected(error.adding(note)))
+            return finishExchange(.rejected(error.addingContext(note)))
         }
     }
 
@@ -203,41 +203,41 @@ package struct ForwardingMachine {
 
     /// Handles a connection that broke, could not be opened, or was abandoned.
     package mutating func connectionLost(reason: String) -> [Action] {
-        guard let current = exchange, isRequestInFlight else {
-            return abandon(reason: exchange?.error.map { "the master answered \($0.explanation)" } ?? reason)
+        guard let current = currentExchange, isRequestInFlight else {
+            return abandonConnection(reason: currentExchange?.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
-        if current.hasRelayed, let end = current.end {
+        if current.hasRelayedReply, let end = current.replyEnd {
             // The client has the whole reply, but the state that the request left is unknown, so a transaction counts as lost.
             let mayHaveState = current.isStatement || session.isLossUnreported || session.hasUnreplayableState
             if current.isStatement { session.isAutocommitOff = false }
-            lost = abandonState().union(mayHaveState ? .transaction : [])
+            unrecordedLostPins = abandonState().union(mayHaveState ? .transaction : [])
             session.isLossUnreported = mayHaveState
-            return [.disconnect] + finish(Self.outcome(end))
+            return [.disconnect] + finishExchange(Self.outcome(end))
         }
         // A complete reply that was not relayed is a `notMaster` error, so the statement did not run.
-        let didNotRun = !current.hasRelayed && (current.end != nil || current.isIdempotent)
-        guard current.isStatement, !didNotRun else { return abandon(reason: current.error.map { "the master answered \($0.explanation)" } ?? reason) }
+        let didNotRun = !current.hasRelayedReply && (current.replyEnd != nil || current.isIdempotent)
+        guard current.isStatement, !didNotRun else { return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason) }
         let wasAutocommitOff = session.isAutocommitOff
-        let lostOtherState = !session.exclusivePins.subtracting(wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction).isEmpty
+        let lostOtherState = !session.masterOnlyPins.subtracting(wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction).isEmpty
         // With autocommit off, the statement may have begun a transaction.
         session.isAutocommitOff = false
-        lost = abandonState()
-        guard let id = current.commitID else { return [.disconnect] + finish(.connectionLost) }
+        unrecordedLostPins = abandonState()
+        guard let id = current.commitID else { return [.disconnect] + finishExchange(.connectionLost) }
         session.isAutocommitOff = wasAutocommitOff
-        return [.disconnect] + finish(.commitInDoubt(id, lostOtherState: lostOtherState))
+        return [.disconnect] + finishExchange(.commitInDoubt(id, lostOtherState: lostOtherState))
     }
 
     /// Closes the connection when no statement can have run. Lost state is reported to the current statement, or else to the next one.
-    private mutating func abandon(reason: String) -> [Action] {
+    private mutating func abandonConnection(reason: String) -> [Action] {
         let hadState = session.isLossUnreported || session.hasUnreplayableState
-        lost = abandonState()
-        session.isLossUnreported = hadState && exchange?.isStatement != true
-        guard exchange != nil else { return [.disconnect] }
-        return [.disconnect] + finish(hadState ? .stateLost : .masterUnreachable(reason))
+        unrecordedLostPins = abandonState()
+        session.isLossUnreported = hadState && currentExchange?.isStatement != true
+        guard currentExchange != nil else { return [.disconnect] }
+        return [.disconnect] + finishExchange(hadState ? .stateLost : .masterUnreachable(reason))
     }
 
-    private mutating func closeLink() {
-        (link, progress) = (.closed, ReplayProgress())
+    private mutating func resetConnectionState() {
+        (connectionPhase, replayProgress) = (.closed, ReplayProgress())
         session.connectionClosed()
     }
 
@@ -246,46 +246,46 @@ package struct ForwardingMachine {
     /// Gives up the connection, which the caller closes. Returns the state that the session loses with it.
     mutating func abandonState() -> PinReasons {
         if session.hasUnreplayableState {
-            lost.formUnion(session.exclusivePins)
+            unrecordedLostPins.formUnion(session.masterOnlyPins)
             session.isAutocommitOff = false
         }
-        closeLink()
+        resetConnectionState()
         session.isLossUnreported = false
-        return takeLost()
+        return takeLostPins()
     }
 
-    mutating func takeLost() -> PinReasons {
-        defer { lost = [] }
-        return lost
+    mutating func takeLostPins() -> PinReasons {
+        defer { unrecordedLostPins = [] }
+        return unrecordedLostPins
     }
 
     /// Drops the connection and the recorded settings. The last write position is kept, so that the session's reads still see its writes.
     mutating func forgetSettings() {
-        closeLink()
-        (session.settings, session.isAutocommitOff, session.isLossUnreported) = ([], false, false)
+        resetConnectionState()
+        (session.setStatements, session.isAutocommitOff, session.isLossUnreported) = ([], false, false)
     }
 
     /// Called when the outcome of a lost COMMIT is known. If other state was lost too, the next statement reports that.
-    mutating func commitResolved(lostOtherState: Bool) { (lost, session.isLossUnreported) = ([], lostOtherState) }
+    mutating func commitResolved(lostOtherState: Bool) { (unrecordedLostPins, session.isLossUnreported) = ([], lostOtherState) }
 
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }
 
     /// Records a SET that succeeded locally, for replay. `newMode` is the new lexical mode, or nil if the SET did not change it.
-    mutating func settingMade(_ sql: [UInt8], newMode: LexicalMode?) {
-        session.settings.append(sql)
-        if let newMode, session.mode != nil { session.mode = newMode }
+    mutating func recordSetStatement(_ sql: [UInt8], newMode: LexicalMode?) {
+        session.setStatements.append(sql)
+        if let newMode, session.lexicalMode != nil { session.lexicalMode = newMode }
     }
 
     mutating func statementSucceeded(_ statement: Statement) {
-        let kind = statement.kind
-        session.prepared.applied(kind)
+        let kind = statement.classification
+        session.preparedStatements.recordPreparations(kind)
         session.hasWritten = session.pins.contains(.transaction) && (session.hasWritten || kind.mayChangeData)
-        if case .setAutocommit? = kind.transaction {
+        if case .setAutocommit? = kind.transactionVerb {
             session.isAutocommitOff = session.pins.contains(.autocommitOff) && statement.setsOnlyAutocommit
-            progress.isAutocommitOff = session.isAutocommitOff
+            replayProgress.isAutocommitOff = session.isAutocommitOff
             if statement.setsOnlyAutocommit { return }
         }
-        let changesDatabase = kind.statementClass == .session && kind.facts.isEmpty
-        if changesDatabase || !kind.facts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { session.hasDiverged = true }
+        let changesDatabase = kind.statementClass == .session && kind.sessionFacts.isEmpty
+        if changesDatabase || !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { session.hasMasterOnlySettings = true }
     }
 }

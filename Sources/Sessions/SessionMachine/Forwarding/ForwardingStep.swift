@@ -22,7 +22,7 @@ package enum ForwardingStep {
     case outcome(TransactionID, isForClient: Bool)
 
     /// Whether the master's reply to this step is passed on to the client.
-    var isRelayed: Bool {
+    var isReplyRelayed: Bool {
         switch self {
         case .statement, .closeCursor: true
         case .outcome(_, let isForClient): isForClient
@@ -34,7 +34,7 @@ package enum ForwardingStep {
     var belongsToRequest: Bool {
         switch self {
         case .transactionID, .commitID: true
-        case .greeting, .login, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome: isRelayed
+        case .greeting, .login, .options, .database, .setting, .autocommitOff, .consistency, .statement, .closeCursor, .outcome: isReplyRelayed
         }
     }
 }
@@ -43,7 +43,7 @@ package enum ForwardingStep {
 struct ReplayProgress {
     private var isGreeted = false
     private var database: [UInt8]?
-    private(set) var settingCount = 0
+    private(set) var replayedSettingCount = 0
     private var options = LoginOptions()
     private var isDriver = false
     private var isLinearizable = false
@@ -52,11 +52,11 @@ struct ReplayProgress {
     func openingSteps(hasAccount: Bool) -> [ForwardingStep] { isGreeted ? [] : hasAccount ? [.greeting, .login] : [.greeting] }
 
     /// Returns the steps that the connection still needs, apart from the greeting and the login.
-    func steps(to client: ForwardingMachine.Client, _ session: ForwardedState, _ consistency: ReadConsistency) -> [ForwardingStep] {
+    func missingSteps(to client: ForwardingMachine.ClientSettings, _ session: ForwardedState, _ consistency: ReadConsistency) -> [ForwardingStep] {
         var steps: [ForwardingStep] = []
         if client.options != options || client.isDriver != isDriver { steps.append(.options(client.options, isDriver: client.isDriver)) }
         if let wanted = client.database, wanted != database { steps.append(.database(wanted)) }
-        steps += session.settings[settingCount...].map { .setting($0) }
+        steps += session.setStatements[replayedSettingCount...].map { .setting($0) }
         if session.isAutocommitOff, !isAutocommitOff { steps.append(.autocommitOff) }
         // Only `linearizable` needs to be sent, because a master always satisfies the other consistency levels.
         if (consistency == .linearizable) != isLinearizable { steps.append(.consistency(consistency)) }
@@ -64,15 +64,15 @@ struct ReplayProgress {
     }
 
     /// Called when the master has lost the session's database connection. Only the login and the options remain there.
-    mutating func databaseStateLost() { (database, settingCount, isAutocommitOff) = (nil, 0, false) }
+    mutating func databaseStateLost() { (database, replayedSettingCount, isAutocommitOff) = (nil, 0, false) }
 
-    mutating func succeeded(_ step: ForwardingStep) {
+    mutating func recordSuccess(_ step: ForwardingStep) {
         switch step {
         case .greeting: isGreeted = true
         case .options(let options, let isDriver): (self.options, self.isDriver) = (options, isDriver)
         case .autocommitOff: isAutocommitOff = true
         case .database(let name): database = name
-        case .setting: settingCount += 1
+        case .setting: replayedSettingCount += 1
         case .consistency(let level): isLinearizable = level == .linearizable
         case .login, .transactionID, .commitID, .statement, .closeCursor, .outcome: break
         }

@@ -6,14 +6,14 @@ package struct LocalState {
     /// The state that belongs to one connection. It is set aside while a statement runs on a privileged connection.
     package struct ConnectionState {
         package var pins: PinReasons = []
-        fileprivate var features: TransactionFeatures = []
+        fileprivate var transactionFeatures: TransactionFeatures = []
         fileprivate var hasWritten = false
 
         package init(pins: PinReasons = []) { self.pins = pins }
     }
 
     /// Whether the open transaction still has the ID that the client gave it.
-    package enum IDStatus: Equatable {
+    package enum TransactionIDStatus: Equatable {
         case intact
         /// An error may have rolled the transaction back. The server reports that only with its next reply.
         case inDoubt(TransactionID)
@@ -21,23 +21,23 @@ package struct LocalState {
         case broken(ReplyError)
     }
 
-    private static let pinningFacts: [(SessionFacts, PinReasons)] = [
+    private static let pinsAddedByFact: [(SessionFacts, PinReasons)] = [
         ([.setsSessionVariable, .setsUserVariable], .variables),
         // A procedure may assign any user variable.
         ([.assignsUserVariable, .callsRoutine], .assignedVariables),
-        (.temporaryTable, .temporaryTables), (.prepares, .prepared), (.locksTables, .tableLocks), (.advisoryLock, .advisoryLocks),
-        (.opensHandler, .handlers), (.beginsBackup, .backupStage), (.locksForBackup, .backupLock),
+        (.temporaryTable, .temporaryTables), (.preparesStatement, .preparedStatements), (.locksTables, .tableLocks), (.advisoryLock, .advisoryLocks),
+        (.opensHandler, .openHandlers), (.beginsBackup, .backupStage), (.locksForBackup, .backupLock),
         // Sequence values and `@@last_gtid` cannot be copied to another connection, and a client that read one will read it again.
         ([.advancesSequence, .readsLastGTID], .lastValues),
     ]
-    private static let unpinningFacts: [(SessionFacts, PinReasons)] = [
+    private static let pinsRemovedByFact: [(SessionFacts, PinReasons)] = [
         (.unlocksTables, .tableLocks), (.endsBackup, .backupStage), (.unlocksForBackup, .backupLock),
     ]
-    private static let dataClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
+    private static let readAndWriteClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
 
     private var connection = ConnectionState()
-    package private(set) var idStatus = IDStatus.intact
-    package private(set) var prepared = PreparedStatements()
+    package private(set) var transactionIDStatus = TransactionIDStatus.intact
+    package private(set) var preparedStatements = PreparedStatements()
     /// The SET statements that the session's next connection must run first. Nil unless the session gave up a connection with settings.
     package private(set) var settingsToReplay: [[UInt8]]?
     /// Whether the node cannot repeat the session's login on another connection. The session then ends with its current connection.
@@ -48,50 +48,50 @@ package struct LocalState {
     package var lastInsertID: UInt64 = 0
     package var lastGTID: GTID?
     private var hasUnreplayableSettings = false
-    private var lastWasWrite = false
+    private var wasLastStatementWrite = false
     /// The session state that was lost with a connection, until the loss is reported.
-    private var lost: PinReasons = []
+    private var unreportedLostPins: PinReasons = []
 
     package var pins: PinReasons { connection.pins }
     package var inTransaction: Bool { pins.contains(.transaction) }
     /// Whether the open transaction has changed data.
     package var hasWritten: Bool { connection.hasWritten }
-    var features: TransactionFeatures { connection.features }
-    var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOff) ?? false }
+    var transactionFeatures: TransactionFeatures { connection.transactionFeatures }
+    var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOffSQL) ?? false }
     /// Whether the session is pinned to its connection only by settings that can be replayed on another.
     var isPinnedOnlyBySettings: Bool { !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings }
 
     // MARK: Statements
 
     /// Records the effects of a statement that the database ran, whether or not it succeeded.
-    package mutating func ran(_ kind: Classification, isDriver: Bool) {
-        let facts = kind.facts
-        lastWasWrite = kind.isWrite
-        connection.features.ran(kind)
-        if kind.transaction == .setCharacteristics { connection.pins.insert(.variables) }
+    package mutating func recordExecution(_ kind: Classification, isDriver: Bool) {
+        let facts = kind.sessionFacts
+        wasLastStatementWrite = kind.isWrite
+        connection.transactionFeatures.recordExecution(kind)
+        if kind.transactionVerb == .setCharacteristics { connection.pins.insert(.variables) }
         guard !facts.isEmpty else { return }
-        if isDriver, facts.contains(.readsConnectionID) { connection.pins.insert(.connectionID) }
+        if isDriver, facts.contains(.readsConnectionID) { connection.pins.insert(.knownConnectionID) }
         if facts.contains(.setsUserVariable) { hasUnreplayableSettings = true }
-        for (fact, pin) in Self.pinningFacts where !facts.isDisjoint(with: fact) { connection.pins.insert(pin) }
-        for (fact, pin) in Self.unpinningFacts where facts.contains(fact) { connection.pins.remove(pin) }
+        for (fact, pin) in Self.pinsAddedByFact where !facts.isDisjoint(with: fact) { connection.pins.insert(pin) }
+        for (fact, pin) in Self.pinsRemovedByFact where facts.contains(fact) { connection.pins.remove(pin) }
     }
 
     /// Call after `recordExecution`. Returns whether the statement may have left state in the connection that does not pin the session.
     ///
     /// - Parameter changedSession: whether the server reported a change of session state.
-    package mutating func succeeded(_ kind: Classification, changedSession: Bool) -> Bool {
+    package mutating func recordSuccess(_ kind: Classification, changedSession: Bool) -> Bool {
         // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its variables.
-        let isHiddenChange = changedSession && kind.classes.isSubset(of: Self.dataClasses) && pins.isSubset(of: .lastValues)
-        let restoresItself = kind.facts.contains(.setsForStatement)
+        let isHiddenChange = changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses) && pins.isSubset(of: .lastValues)
+        let restoresItself = kind.sessionFacts.contains(.setsForStatement)
         if isHiddenChange, !restoresItself { connection.pins.insert(.assignedVariables) }
-        prepared.applied(kind)
-        if kind.facts.contains(.deallocates), prepared.isEmpty { connection.pins.remove(.prepared) }
+        preparedStatements.recordPreparations(kind)
+        if kind.sessionFacts.contains(.deallocatesStatement), preparedStatements.isEmpty { connection.pins.remove(.preparedStatements) }
         return isHiddenChange && restoresItself
     }
 
     /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse (error 1064).
-    package mutating func failed(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
-        if kind.facts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
+    package mutating func recordFailure(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
+        if kind.sessionFacts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
     }
 
     package mutating func tableLocksReleased() { connection.pins.remove(.tableLocks) }
@@ -99,32 +99,32 @@ package struct LocalState {
     package mutating func statementEnded() { hasRunStatement = true }
 
     /// Updates the pins from the connection's status after a statement.
-    package mutating func statusReported(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, hasTransactionID: Bool) {
+    package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, hasTransactionID: Bool) {
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
-        if inTransaction { connection.pins.insert(.transaction) } else { connection.features = [] }
+        if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }
         if !autocommit { connection.pins.insert(.autocommitOff) }
         if hasCursors { connection.pins.insert(.cursors) }
-        connection.hasWritten = inTransaction && (hasWritten || lastWasWrite || hasTransactionID)
+        connection.hasWritten = inTransaction && (hasWritten || wasLastStatementWrite || hasTransactionID)
     }
 
     // MARK: Transaction IDs
 
-    package mutating func idBroke(_ error: ReplyError) { idStatus = .broken(error) }
-    package mutating func idCameIntoDoubt(_ id: TransactionID) { if idStatus == .intact { idStatus = .inDoubt(id) } }
-    package mutating func idDoubtResolved() { if case .inDoubt = idStatus { idStatus = .intact } }
-    mutating func brokenTransactionEnded() { if case .broken = idStatus { idStatus = .intact } }
+    package mutating func markTransactionIDBroken(_ error: ReplyError) { transactionIDStatus = .broken(error) }
+    package mutating func markTransactionIDInDoubt(_ id: TransactionID) { if transactionIDStatus == .intact { transactionIDStatus = .inDoubt(id) } }
+    package mutating func clearTransactionIDDoubt() { if case .inDoubt = transactionIDStatus { transactionIDStatus = .intact } }
+    mutating func brokenTransactionEnded() { if case .broken = transactionIDStatus { transactionIDStatus = .intact } }
 
     // MARK: Settings
 
-    mutating func unreplayableSettingMade() { hasUnreplayableSettings = true }
+    mutating func recordUnreplayableSetting() { hasUnreplayableSettings = true }
     mutating func autocommitSwitchedOff() { connection.pins.insert(.autocommitOff) }
-    mutating func autocommitMovedToMaster() { settingsToReplay?.removeAll { $0 == Statement.autocommitOff } }
+    mutating func autocommitMovedToMaster() { settingsToReplay?.removeAll { $0 == Statement.autocommitOffSQL } }
 
     /// Records that the session gave up its connection, if it had one, without losing state: the next connection replays `settings`.
-    mutating func suspended(replaying settings: [[UInt8]], hadConnection: Bool) {
+    mutating func recordSuspension(replaying settings: [[UInt8]], hadConnection: Bool) {
         if hadConnection {
             connectionLost()
-            lost = []
+            unreportedLostPins = []
         }
         settingsToReplay = settings.isEmpty ? nil : settings
     }
@@ -135,18 +135,18 @@ package struct LocalState {
     }
 
     /// Drops a setting whose replay failed, because it would fail again before every later statement.
-    package mutating func replayRejected(_ setting: [UInt8]) { settingsToReplay?.removeAll { $0 == setting } }
+    package mutating func dropRejectedSetting(_ setting: [UInt8]) { settingsToReplay?.removeAll { $0 == setting } }
 
     // MARK: Connections
 
     package mutating func connectionLost() {
-        lost.formUnion(pins)
-        (connection.pins, connection.hasWritten, hasUnreplayableSettings, prepared) = ([], false, false, PreparedStatements())
+        unreportedLostPins.formUnion(pins)
+        (connection.pins, connection.hasWritten, hasUnreplayableSettings, preparedStatements) = ([], false, false, PreparedStatements())
     }
 
-    mutating func takeLost() -> PinReasons {
-        defer { lost = [] }
-        return lost
+    mutating func takeLostPins() -> PinReasons {
+        defer { unreportedLostPins = [] }
+        return unreportedLostPins
     }
 
     /// Replaces the current connection's state with `other`, and returns the replaced state.
@@ -155,14 +155,14 @@ package struct LocalState {
         return connection
     }
 
-    package mutating func boundToLogin() {
+    package mutating func markBoundToLogin() {
         isBoundToLogin = true
-        connection.pins.insert(.login)
+        connection.pins.insert(.unrepeatableLogin)
     }
 
     mutating func reset(keepsLogin: Bool) {
         let wasBound = isBoundToLogin
         self = LocalState()
-        if keepsLogin, wasBound { boundToLogin() }
+        if keepsLogin, wasBound { markBoundToLogin() }
     }
 }

@@ -13,19 +13,19 @@
     package static let assignedVariables = PinReasons(rawValue: 8)
     package static let temporaryTables = PinReasons(rawValue: 16)
     /// Statements prepared with PREPARE.
-    package static let prepared = PinReasons(rawValue: 32)
+    package static let preparedStatements = PinReasons(rawValue: 32)
     package static let tableLocks = PinReasons(rawValue: 64)
     package static let advisoryLocks = PinReasons(rawValue: 128)
-    package static let handlers = PinReasons(rawValue: 256)
+    package static let openHandlers = PinReasons(rawValue: 256)
     /// The values of `LASTVAL()`, and of `@@last_gtid` once the client has read it.
     package static let lastValues = PinReasons(rawValue: 512)
     package static let backupStage = PinReasons(rawValue: 1024)
     package static let backupLock = PinReasons(rawValue: 2048)
     package static let cursors = PinReasons(rawValue: 4096)
     /// The node cannot repeat the session's login on another connection.
-    package static let login = PinReasons(rawValue: 8192)
+    package static let unrepeatableLogin = PinReasons(rawValue: 8192)
     /// The client has read the database connection's ID, so the ID must not change.
-    package static let connectionID = PinReasons(rawValue: 16384)
+    package static let knownConnectionID = PinReasons(rawValue: 16384)
 
     /// With autocommit off, any statement begins a transaction.
     var mayHaveTransaction: Bool { !isDisjoint(with: [.transaction, .autocommitOff]) }

@@ -10,7 +10,7 @@ package enum TransactionOutcome: Equatable, Sendable {
     case notCommitted
 
     /// The reply to the `.outcome` command.
-    package var fields: [ReplyField] {
+    package var replyFields: [ReplyField] {
         switch self {
         case .committed(let gtid): [.text("outcome", "committed"), .text("gtid", Position(gtid).description)]
         case .open: [.text("outcome", "open")]
@@ -31,7 +31,7 @@ struct LostCommit {
         case unknown
     }
 
-    private static let pollMs = 50
+    private static let pollIntervalMs = 50
 
     let id: TransactionID
     /// Whether the session also lost state besides the transaction, which its next statement must report.
@@ -42,7 +42,7 @@ struct LostCommit {
         switch outcome {
         case .committed(let gtid)?: .committed(gtid)
         case .notCommitted?: .rolledBack
-        case .open?, nil: nowMs < deadlineMs && !isStopping ? .askAgain(afterMs: Self.pollMs) : .unknown
+        case .open?, nil: nowMs < deadlineMs && !isStopping ? .askAgain(afterMs: Self.pollIntervalMs) : .unknown
         }
     }
 }

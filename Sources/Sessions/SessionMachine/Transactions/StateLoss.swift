@@ -6,7 +6,7 @@ import StatementGate
 /// A client may pipeline a whole transaction. If the connection breaks in the middle, the remaining statements must not run under
 /// autocommit. They are refused until the client shows that it knows of the loss.
 struct StateLoss {
-    enum Fate: Equatable {
+    enum Decision: Equatable {
         case run
         /// `SET autocommit=0` runs instead of the statement, because the client believes that autocommit is still off.
         case switchAutocommitOff
@@ -14,15 +14,15 @@ struct StateLoss {
     }
 
     /// The kinds of state that a client can do without, or restores by itself.
-    private static let replaceable: PinReasons = [.transaction, .autocommitOff, .variables, .lastValues, .cursors, .connectionID]
+    private static let replaceablePins: PinReasons = [.transaction, .autocommitOff, .variables, .lastValues, .cursors, .knownConnectionID]
 
     /// Whether a transaction was open or about to begin, so that the client must end it.
     private var awaitsRollback: Bool
     private var wasAutocommitOff: Bool
     /// The code of the error that reported the loss.
-    private let code: ProtocolErrorCode
+    private let errorCode: ProtocolErrorCode
     /// The client turn (see `SessionState.clientTurnCount`) in which the loss was reported. Its requests were sent before the client knew.
-    private let turn: UInt64
+    private let reportedInTurn: UInt64
     /// Whether a transaction was certainly rolled back and nothing irreplaceable was lost, so that the client may simply retry it.
     let isCleanRollback: Bool
 
@@ -37,38 +37,38 @@ struct StateLoss {
         let neverBegan = refusal != nil && !isTransactionOpen && kind.opensTransaction
         let lost = kind.rollsBack ? lost.subtracting(.transaction) : lost
         guard neverBegan || !lost.isEmpty else { return nil }
-        wasAutocommitOff = lost.contains(.autocommitOff) || neverBegan && kind.transaction == .setAutocommit(false)
+        wasAutocommitOff = lost.contains(.autocommitOff) || neverBegan && kind.transactionVerb == .setAutocommit(false)
         awaitsRollback = neverBegan || wasAutocommitOff || lost.contains(.transaction) && !kind.endsTransaction
-        code = if case .node(let code)? = refusal { code } else { .connectionLost }
-        isCleanRollback = lost.mayHaveTransaction && lost.isSubset(of: Self.replaceable) && !(mayHaveRun && kind.mayEndInCommit)
-        self.turn = turn
+        errorCode = if case .node(let code)? = refusal { code } else { .connectionLost }
+        isCleanRollback = lost.mayHaveTransaction && lost.isSubset(of: Self.replaceablePins) && !(mayHaveRun && kind.mayCommitTransaction)
+        self.reportedInTurn = turn
     }
 
     /// - Parameter kind: the next statement's classification, or nil if the gate cannot classify it.
-    func fate(of kind: Classification?, inTurn current: UInt64) -> Fate {
+    func decision(of kind: Classification?, inTurn current: UInt64) -> Decision {
         if let kind, kind.rollsBack { return wasAutocommitOff ? .switchAutocommitOff : .run }
-        guard current > turn else { return .refuse(refusal) }
+        guard current > reportedInTurn else { return .refuse(refusalError) }
         guard awaitsRollback else { return .run }
-        return switch kind?.transaction {
+        return switch kind?.transactionVerb {
         case .begin(readOnly: false)?: wasAutocommitOff ? .switchAutocommitOff : .run
-        case .begin(readOnly: true)?, .xa?: wasAutocommitOff ? .refuse(refusal) : .run
+        case .begin(readOnly: true)?, .xa?: wasAutocommitOff ? .refuse(refusalError) : .run
         case .setAutocommit?: .run
-        case .commit?, .rollback?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setCharacteristics?, nil: .refuse(refusal)
+        case .commit?, .rollback?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?, .setCharacteristics?, nil: .refuse(refusalError)
         }
     }
 
     /// Records a refused statement. If it was a BEGIN, the statements after it must be refused too, or they would run under autocommit.
-    mutating func refused(_ kind: Classification?) {
+    mutating func recordRefusal(_ kind: Classification?) {
         guard let kind, kind.opensTransaction else { return }
         awaitsRollback = true
-        if kind.transaction == .setAutocommit(false) { wasAutocommitOff = true }
+        if kind.transactionVerb == .setAutocommit(false) { wasAutocommitOff = true }
     }
 
-    private var refusal: ReplyError {
+    private var refusalError: ReplyError {
         let message =
             awaitsRollback
             ? "the transaction that this belongs to is lost or was never begun; this was not run: send ROLLBACK, then begin it again"
             : "this was sent before you were told that the session's state is lost, so it was not run; check the earlier replies, then send it again"
-        return ReplyError(code, message)
+        return ReplyError(errorCode, message)
     }
 }

@@ -20,7 +20,7 @@ package struct TransactionIDPlan: Equatable {
     /// Returns nil if the ID has no effect, as on a read. Throws if the statement cannot have an ID.
     init?(_ id: TransactionID, _ kind: Classification, pins: PinReasons, features: TransactionFeatures) throws(ReplyError) {
         let begins = kind.beginsWriteTransaction
-        if let reason = Self.obstacle(kind, pins, begins ? features.subtracting(.savepoint) : features) {
+        if let reason = Self.refusalReason(kind, pins, begins ? features.subtracting(.savepoint) : features) {
             throw ReplyError(.badRequest, "\(reason), so it can't have the id \(id); it was not run, send it without .id")
         }
         self.id = id
@@ -28,7 +28,7 @@ package struct TransactionIDPlan: Equatable {
             step = .storeAfter
         } else if kind.endsWithoutCommit {
             return nil
-        } else if pins.contains(.transaction) || pins.contains(.autocommitOff) && kind.transaction == nil && kind.statementClass != .session {
+        } else if pins.contains(.transaction) || pins.contains(.autocommitOff) && kind.transactionVerb == nil && kind.statementClass != .session {
             step = .storeBefore
         } else if kind.mayChangeData {
             step = .begin
@@ -37,13 +37,13 @@ package struct TransactionIDPlan: Equatable {
         }
     }
 
-    private static func obstacle(_ kind: Classification, _ pins: PinReasons, _ features: TransactionFeatures) -> String? {
+    private static func refusalReason(_ kind: Classification, _ pins: PinReasons, _ features: TransactionFeatures) -> String? {
         if kind.statementCount > 1 { return "this is more than one statement" }
-        if kind.transaction == .xa || features.contains(.xa) { return "an XA transaction has an id of its own" }
-        if kind.facts.contains(.implicitlyCommits) || kind.classes.contains(.serverAdministration) { return "this statement commits by itself" }
-        if kind.classes.contains(.transaction), kind.transaction == nil { return "this statement ends transactions itself" }
+        if kind.transactionVerb == .xa || features.contains(.xa) { return "an XA transaction has an id of its own" }
+        if kind.sessionFacts.contains(.implicitlyCommits) || kind.classes.contains(.serverAdministration) { return "this statement commits by itself" }
+        if kind.classes.contains(.transaction), kind.transactionVerb == nil { return "this statement ends transactions itself" }
         if kind.classes.contains(.opaque) { return "the node can't tell what this statement does" }
-        if kind.facts.contains(.readsDiagnostics) { return "this statement asks about the one before it" }
+        if kind.sessionFacts.contains(.readsDiagnostics) { return "this statement asks about the one before it" }
         if pins.contains(.tableLocks) { return "this statement runs under LOCK TABLES" }
         if pins.contains(.transaction), features.contains(.savepoint) { return "a SAVEPOINT came first in this transaction" }
         return nil
@@ -58,8 +58,8 @@ struct TransactionFeatures: OptionSet {
     static let savepoint = TransactionFeatures(rawValue: 1)
     static let xa = TransactionFeatures(rawValue: 2)
 
-    mutating func ran(_ kind: Classification) {
-        switch kind.transaction {
+    mutating func recordExecution(_ kind: Classification) {
+        switch kind.transactionVerb {
         case .savepoint?: insert(.savepoint)
         case .xa?: insert(.xa)
         case .begin?, .commit?, .rollback?: remove(.savepoint)

@@ -45,23 +45,23 @@ package enum ClientRequest: Equatable, Sendable {
 
 /// The encoding of requests in the forwarding protocol. Each is the body of a `.sql` command, and begins with NUL unless it is SQL text.
 extension ClientRequest {
-    private static let mark: UInt8 = 0
+    private static let nonSQLPrefixByte: UInt8 = 0
 
     private enum Kind: UInt8 { case preparation = 1, execution, fetch, closeCursor, fieldList, begin, logIn, filePart, interruption, commitID }
 
     /// Returns nil if the bytes are SQL text.
     package init?(packed bytes: [UInt8]) {
-        guard bytes.first == Self.mark else { return nil }
+        guard bytes.first == Self.nonSQLPrefixByte else { return nil }
         self =
-            bytes.withUnsafeBytes { Self.unpacked(PayloadReader(UnsafeRawBufferPointer(rebasing: $0[1...]))) }
+            bytes.withUnsafeBytes { Self.unpack(PayloadReader(UnsafeRawBufferPointer(rebasing: $0[1...]))) }
             ?? .fatal(ReplyError(.badRequest, "this request is not valid in this version's forwarding protocol; the connection is closed"))
     }
 
-    private static func unpacked(_ bytes: PayloadReader) -> ClientRequest? {
+    private static func unpack(_ bytes: PayloadReader) -> ClientRequest? {
         var reader = bytes
         do {
             switch Kind(rawValue: try reader.integer(UInt8.self)) {
-            case .preparation: return .statement([UInt8](reader.rest), .preparation)
+            case .preparation: return .statement([UInt8](reader.unreadBytes), .preparation)
             case .execution:
                 guard let kind = StatementValues.Kind(rawValue: try reader.integer(UInt8.self)) else { return nil }
                 let cursor = try reader.integer(UInt32.self)
@@ -69,24 +69,24 @@ extension ClientRequest {
                 let (database, sql, payload) = (
                     [UInt8](try reader.lengthEncodedString()), [UInt8](try reader.lengthEncodedString()), [UInt8](try reader.lengthEncodedString())
                 )
-                var long: [StatementValues.Long] = []
-                while !reader.rest.isEmpty {
-                    long.append(StatementValues.Long(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
+                var long: [StatementValues.LongData] = []
+                while !reader.unreadBytes.isEmpty {
+                    long.append(StatementValues.LongData(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
                 }
                 let values = StatementValues(
                     kind, payload: payload, long: long, database: hasDatabase ? database : nil, cursor: cursor == 0 ? nil : cursor)
                 return .statement(sql, .execution(values))
             case .fetch:
                 return .statement([], .fetch(StatementCursor(statement: try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))))
-            case .filePart: return .filePart([UInt8](reader.rest))
+            case .filePart: return .filePart([UInt8](reader.unreadBytes))
             case .interruption: return .interruption
-            case .commitID: return TransactionID(String(decoding: reader.rest, as: UTF8.self)).map { .commitID($0) }
+            case .commitID: return TransactionID(String(decoding: reader.unreadBytes, as: UTF8.self)).map { .commitID($0) }
             case .logIn: return .logIn(try ForwardedLogin(&reader))
-            case .fieldList: return .statement([UInt8](reader.rest), .fieldList)
+            case .fieldList: return .statement([UInt8](reader.unreadBytes), .fieldList)
             case .closeCursor: return .closeCursor(try reader.integer(UInt32.self))
             case .begin:
                 let (flags, isDriver) = (try reader.integer(UInt8.self), try reader.integer(UInt8.self) != 0)
-                let collation = String(decoding: reader.rest, as: UTF8.self)
+                let collation = String(decoding: reader.unreadBytes, as: UTF8.self)
                 var options = LoginOptions(
                     countsFoundRows: flags & 1 != 0, sendsFiles: flags & 2 != 0, collation: collation.isEmpty ? nil : collation)
                 options.ignoresSpace = flags & 4 != 0
@@ -99,48 +99,48 @@ extension ClientRequest {
     }
 
     /// The request as a slave sends it to the master.
-    var forwarded: [UInt8] {
-        let body = packed
+    var forwardingBytes: [UInt8] {
+        let body = packedBody
         return Array(".sql \(body.count)\n".utf8) + body + [UInt8(ascii: "\n")]
     }
 
-    var packed: [UInt8] {
+    var packedBody: [UInt8] {
         switch self {
-        case .statement(let sql, let form): return Self.packed(sql, form)
+        case .statement(let sql, let form): return Self.packedBody(sql, form)
         case .begin(let options, let isDriver):
-            let flags: UInt8 = (options.countsFoundRows ? 1 : 0) | (options.sendsFiles ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
-            return [Self.mark, Kind.begin.rawValue, flags, isDriver ? 1 : 0] + Array((options.collation ?? "").utf8)
-        case .logIn(let login): return [Self.mark, Kind.logIn.rawValue] + login.packed
-        case .filePart(let bytes): return [Self.mark, Kind.filePart.rawValue] + bytes
-        case .interruption: return [Self.mark, Kind.interruption.rawValue]
-        case .commitID(let id): return [Self.mark, Kind.commitID.rawValue] + Array(id.description.utf8)
+            let flags: UInt8 = (options.countsFoundRows ? 1 : 0) | (options.allowsLocalInfile ? 2 : 0) | (options.ignoresSpace ? 4 : 0)
+            return [Self.nonSQLPrefixByte, Kind.begin.rawValue, flags, isDriver ? 1 : 0] + Array((options.collation ?? "").utf8)
+        case .logIn(let login): return [Self.nonSQLPrefixByte, Kind.logIn.rawValue] + login.encodedBytes
+        case .filePart(let bytes): return [Self.nonSQLPrefixByte, Kind.filePart.rawValue] + bytes
+        case .interruption: return [Self.nonSQLPrefixByte, Kind.interruption.rawValue]
+        case .commitID(let id): return [Self.nonSQLPrefixByte, Kind.commitID.rawValue] + Array(id.description.utf8)
         case .closeCursor(let statement):
-            var bytes = [Self.mark, Kind.closeCursor.rawValue]
+            var bytes = [Self.nonSQLPrefixByte, Kind.closeCursor.rawValue]
             bytes.append(littleEndian: statement)
             return bytes
         case .command, .logInAgain, .malformed, .fatal: preconditionFailure("this request is never forwarded")
         }
     }
 
-    private static func packed(_ sql: [UInt8], _ form: StatementForm) -> [UInt8] {
+    private static func packedBody(_ sql: [UInt8], _ form: StatementForm) -> [UInt8] {
         switch form {
         case .text: return sql
-        case .fieldList: return [mark, Kind.fieldList.rawValue] + sql
-        case .preparation: return [mark, Kind.preparation.rawValue] + sql
+        case .fieldList: return [nonSQLPrefixByte, Kind.fieldList.rawValue] + sql
+        case .preparation: return [nonSQLPrefixByte, Kind.preparation.rawValue] + sql
         case .execution(let values):
-            var bytes = [mark, Kind.execution.rawValue, values.kind.rawValue]
-            bytes.append(littleEndian: values.cursor ?? 0)
+            var bytes = [nonSQLPrefixByte, Kind.execution.rawValue, values.kind.rawValue]
+            bytes.append(littleEndian: values.cursorStatementID ?? 0)
             bytes.append(values.database == nil ? 0 : 1)
             for text in [values.database ?? [], sql, values.payload] { bytes.append(lengthEncoded: text) }
-            for long in values.long {
+            for long in values.longData {
                 bytes.append(littleEndian: long.parameter)
                 bytes.append(lengthEncoded: long.bytes)
             }
             return bytes
         case .fetch(let cursor):
-            var bytes = [mark, Kind.fetch.rawValue]
-            bytes.append(littleEndian: cursor.statement)
-            bytes.append(littleEndian: cursor.rows)
+            var bytes = [nonSQLPrefixByte, Kind.fetch.rawValue]
+            bytes.append(littleEndian: cursor.statementID)
+            bytes.append(littleEndian: cursor.rowsToFetch)
             return bytes
         }
     }

@@ -6,22 +6,22 @@ package protocol FrontEnd: ClientPeer {
     /// Returns the next complete request, or nil if there is none. A request larger than `bytesMax` becomes an error.
     func nextRequest(bytesMax: Int) -> ClientRequest?
     /// Returns the request, if any, that is complete only because the input has ended.
-    func lastRequest() -> ClientRequest?
+    func requestAtEndOfInput() -> ClientRequest?
     /// The received bytes that are not yet part of a returned request.
     var unreadBytes: Int { get }
     /// Drops the incomplete request and skips its remaining bytes. Returns false if no request is incomplete.
-    func dropUnfinished() -> Bool
+    func dropIncompleteRequest() -> Bool
     /// Answers a command that only this protocol has.
     func perform(_ command: Command)
-    func logInAgain()
+    func beginChangeOfUser()
     func pauseReading()
     func resumeReading()
     /// The loop time since which the client has read nothing of its pending replies. Nil if none are pending.
-    var stuckSinceMs: Int? { get }
+    var repliesUnreadSinceMs: Int? { get }
     /// Closes the connection once the client has its replies.
     func closeWhenSent()
 }
 
 extension FrontEnd {
-    package func logInAgain() {}
+    package func beginChangeOfUser() {}
 }

@@ -2,18 +2,18 @@ import MariaDBConnector
 import StatementGate
 
 enum Charsets {
-    static let client = "character_set_client"
-    static let results = "character_set_results"
+    static let clientVariableName = "character_set_client"
+    static let resultsVariableName = "character_set_results"
 
     /// Returns the character set in which the gate parses SQL. An unsupported one gives UTF-8, because the node resets such a session to UTF-8.
-    static func reading(_ name: String?) -> ClientCharset {
+    static func parsingCharset(_ name: String?) -> ClientCharset {
         let charset = name.map { ClientCharset(name: $0) ?? .unreadable } ?? .utf8
         return charset == .unreadable ? .utf8 : charset
     }
 
     /// Returns the name of the connection's client character set if the gate cannot parse SQL in it.
     static func unreadableCharset(of connection: MariaDBConnection) -> String? {
-        connection.variables[client].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
+        connection.sessionVariables[clientVariableName].flatMap { (ClientCharset(name: $0) ?? .unreadable) == .unreadable ? $0 : nil }
     }
 }
 
@@ -24,13 +24,13 @@ struct LexicalModeCache {
     private var mode = LexicalMode.standard
 
     mutating func mode(of connection: MariaDBConnection, default defaultMode: LexicalMode) -> LexicalMode {
-        let (sqlMode, charset) = (connection.sqlMode, connection.variables[Charsets.client])
+        let (sqlMode, charset) = (connection.sqlMode, connection.sessionVariables[Charsets.clientVariableName])
         // The server reports only the variables that the session has changed.
         guard sqlMode != nil || charset != nil else { return defaultMode }
         if sqlMode != self.sqlMode || charset != self.charset {
             (self.sqlMode, self.charset) = (sqlMode, charset)
             mode = sqlMode.map { LexicalMode(sqlMode: $0) } ?? defaultMode
-            mode.charset = Charsets.reading(charset)
+            mode.charset = Charsets.parsingCharset(charset)
         }
         return mode
     }
@@ -38,5 +38,5 @@ struct LexicalModeCache {
 
 extension MariaDBConnection {
     /// The character set of the statements on this connection.
-    var charset: String { variables[Charsets.client] ?? "utf8mb4" }
+    var charset: String { sessionVariables[Charsets.clientVariableName] ?? "utf8mb4" }
 }

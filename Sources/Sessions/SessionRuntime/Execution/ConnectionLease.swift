@@ -7,26 +7,26 @@ import NodeConfig
 /// A session's use of a database connection for one statement. When the lease ends, its pending callbacks and timers are dropped.
 final class ConnectionLease {
     /// The process list shows these states for a commit that waits for a quorum, or waits behind one that does.
-    private static let waitingStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
+    private static let commitWaitStates: Set<String> = ["Waiting for semi-sync ACK from slave", "Commit", "Waiting for prior transaction to commit"]
     /// The number of times that a waiting commit is checked within `replication.ackTimeoutMs`.
-    private static let checks = 4
+    private static let checksPerAckTimeout = 4
 
     let connection: MariaDBConnection
     private(set) var isActive = true
     /// Whether the request in flight may commit, in which case it must not simply be killed.
     var mayCommit = false
     /// The reply that is being received.
-    var stream: ReplyStream?
-    private(set) var quorumWait: AppliedPosition.Wait?
+    var replyStream: ReplyStream?
+    private(set) var quorumWait: AppliedPosition.WaitHandle?
     private let environment: SessionEnvironment
-    private var commitWatch: TimerID?
+    private var commitCheckTimer: TimerID?
 
     init(_ connection: MariaDBConnection, _ environment: SessionEnvironment) { (self.connection, self.environment) = (connection, environment) }
 
     func end() {
-        (isActive, stream) = (false, nil)
-        stopWatchingCommit()
-        environment.applied.cancel(quorumWait.take())
+        (isActive, replyStream) = (false, nil)
+        cancelCommitTimeoutCheck()
+        environment.appliedPosition.cancel(quorumWait.take())
     }
 
     func query(_ sql: [UInt8], done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
@@ -36,7 +36,7 @@ final class ConnectionLease {
     func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
 
     /// Clears all session state from the connection.
-    func renew(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { connection.renew { [self] in if isActive { done($0) } } }
+    func resetConnection(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { connection.resetSession { [self] in if isActive { done($0) } } }
 
     // MARK: Commits
 
@@ -47,15 +47,15 @@ final class ConnectionLease {
 
     /// Calls `done` with nil once a quorum has the position, or with an error after `replication.ackTimeoutMs`.
     func awaitQuorum(_ position: Position, done: @escaping (ReplyError?) -> Void) {
-        guard environment.commitsWait, environment.applied.value < position else { return done(nil) }
+        guard environment.commitsWaitForQuorum, environment.appliedPosition.value < position else { return done(nil) }
         let timeoutMs = environment.settings.replication.ackTimeoutMs
-        quorumWait = environment.applied.wait(for: position, milliseconds: timeoutMs, on: environment.loop) { [self] isHeld in
+        quorumWait = environment.appliedPosition.wait(for: position, milliseconds: timeoutMs, on: environment.loop) { [self] isHeld in
             quorumWait = nil
-            done(isHeld ? nil : noQuorum(position))
+            done(isHeld ? nil : noQuorumError(position))
         }
     }
 
-    func noQuorum(_ position: Position, hadState: Bool = false) -> ReplyError {
+    func noQuorumError(_ position: Position, hadState: Bool = false) -> ReplyError {
         let (timeoutMs, state) = (environment.settings.replication.ackTimeoutMs, "; the session's settings and state are gone, and it was reset")
         let message = "not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) tells when it does"
         return ReplyError(.noQuorum, message + (hadState ? state : ""))
@@ -65,22 +65,22 @@ final class ConnectionLease {
     /// runs long, or a routine that commits many times, does not time out.
     ///
     /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it since.
-    func watchCommit(seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
-        commitWatch = environment.loop.after(milliseconds: max(1, environment.settings.replication.ackTimeoutMs / Self.checks)) { [self] in
+    func scheduleCommitTimeoutCheck(seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
+        commitCheckTimer = environment.loop.after(milliseconds: max(1, environment.settings.replication.ackTimeoutMs / Self.checksPerAckTimeout)) { [self] in
             let state = "(SELECT state FROM information_schema.processlist WHERE id=\(connection.connectionID))"
-            environment.lookups.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
-                guard commitWatch != nil else { return }
-                guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""), let held = environment.applied.limit,
-                    Self.waitingStates.contains(found["state"] ?? ""), position > held
-                else { return watchCommit(timedOut: timedOut) }
+            environment.administratorConnection.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
+                guard commitCheckTimer != nil else { return }
+                guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""), let held = environment.appliedPosition.quorumLimit,
+                    Self.commitWaitStates.contains(found["state"] ?? ""), position > held
+                else { return scheduleCommitTimeoutCheck(timedOut: timedOut) }
                 let now = seen.flatMap { held < $0.position ? ($0.position, $0.checks + 1) : nil } ?? (position, 1)
                 // The commit's own position is unknown until it completes, so the end of the binlog is reported as an upper bound.
-                if now.1 >= Self.checks { timedOut(position) } else { watchCommit(seen: now, timedOut: timedOut) }
+                if now.1 >= Self.checksPerAckTimeout { timedOut(position) } else { scheduleCommitTimeoutCheck(seen: now, timedOut: timedOut) }
             }
         }
     }
 
-    func stopWatchingCommit() { environment.loop.cancel(commitWatch.take()) }
+    func cancelCommitTimeoutCheck() { environment.loop.cancel(commitCheckTimer.take()) }
 }
 
 private final class CommitSink: ResultSink {

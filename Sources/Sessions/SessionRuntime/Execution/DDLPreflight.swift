@@ -22,79 +22,79 @@ struct DDLPreflight {
     private var connection: MariaDBConnection { lease.connection }
 
     /// Writes the session's default storage engine into a CREATE TABLE, because the slaves do not have that setting.
-    func namingEngine(_ statement: Statement) -> Statement {
-        let engines = SessionVariables.engines.compactMap { connection.variables[$0] }
-        guard let offset = statement.kind.determinism.engineInsertionOffset,
-            let engine = engines.first(where: { environment.defaults.values.differs("default_storage_engine", $0) })
+    func addingEngineClause(_ statement: Statement) -> Statement {
+        let engines = SessionVariables.defaultEngineNames.compactMap { connection.sessionVariables[$0] }
+        guard let offset = statement.classification.determinism.engineInsertionOffset,
+            let engine = engines.first(where: { environment.defaults.variableDefaults.differs("default_storage_engine", $0) })
         else { return statement }
         var sql = statement.sql
         sql.insert(contentsOf: Array(" ENGINE=".utf8) + SQLText.quoted(name: Array(engine.utf8)) + [UInt8(ascii: " ")], at: offset)
-        return Statement(sql, statement.kind, form: statement.form)
+        return Statement(sql, statement.classification, form: statement.form)
     }
 
     func check(_ conditions: [TablePrecondition], from index: Int = 0, done: @escaping (Verdict) -> Void) {
         guard index < conditions.count else { return done(.allowed) }
         let condition = conditions[index]
-        let refusal = Verdict.refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(condition.otherwise.explanation)"))
+        let refusal = Verdict.refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(condition.failureReason.explanation)"))
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
             // LOCK TABLES would commit an open transaction, and release the session's other locks.
-            guard !connection.inTransaction, !pins.contains(.tableLocks), conditions.allSatisfy({ $0.name == condition.name }) else {
+            guard !connection.inTransaction, !pins.contains(.tableLocks), conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName }) else {
                 return done(refusal)
             }
-            checkRows(condition) { done($0 ? .allowedUnderLock : refusal) }
+            lockTableAndCheckRows(condition) { done($0 ? .allowedUnderLock : refusal) }
         }
     }
 
     /// Calls `done` with whether the precondition holds, or with nil if that depends on the table's rows.
     private func evaluate(_ condition: TablePrecondition, done: @escaping (Bool?) -> Void) {
-        if condition.question == .hasNoReferences { return checkReferences(condition, done) }
-        let needsPermanent = condition.question == .isPermanent
-        guard pins.mayHaveTemporaryTables else { return needsPermanent ? done(true) : checkDefinition(condition, done) }
-        lease.query(Array("SHOW CREATE TABLE ".utf8) + condition.name) { result in
+        if condition.requirement == .hasNoReferencedTables { return checkNoForeignKeyReferences(condition, done) }
+        let needsPermanent = condition.requirement == .isPermanent
+        guard pins.mayHaveTemporaryTables else { return needsPermanent ? done(true) : checkTableMetadata(condition, done) }
+        lease.query(Array("SHOW CREATE TABLE ".utf8) + condition.quotedTableName) { result in
             let isTemporary = (try? result.get())?.rows.first?.last.flatMap { $0 }?.hasPrefix("CREATE TEMPORARY ") ?? false
             // DDL on a temporary table is not replicated.
-            if needsPermanent || isTemporary { done(needsPermanent != isTemporary) } else { checkDefinition(condition, done) }
+            if needsPermanent || isTemporary { done(needsPermanent != isTemporary) } else { checkTableMetadata(condition, done) }
         }
     }
 
-    private func checkDefinition(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
-        lease.query(condition.shapeQuery(connection.charset)) { result in
+    private func checkTableMetadata(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
+        lease.query(condition.metadataQuery(connection.charset)) { result in
             guard case .success(let shape) = result else { return done(false) }
             // A missing table passes the check, because the statement itself will then fail.
-            done(shape.rows.isEmpty || shape["engine"] == nil ? true : condition.isRight(shape))
+            done(shape.rows.isEmpty || shape["engine"] == nil ? true : condition.isSatisfied(shape))
         }
     }
 
     /// Uses the administrator's connection, because the client may not see all databases.
-    private func checkReferences(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
-        let schema = SQLText.literal(condition.database ?? [], in: connection.charset)
-        environment.lookups.query("SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)") {
-            if lease.isActive { done((try? $0.get())?.first == "0") }
+    private func checkNoForeignKeyReferences(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
+        let schema = SQLText.hexLiteral(condition.database ?? [], in: connection.charset)
+        environment.administratorConnection.query("SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)") {
+            if lease.isActive { done((try? $0.get())?.firstField == "0") }
         }
     }
 
     /// Locks the table, and leaves it locked if it is empty or its rows could be given the same order on every node.
-    private func checkRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
+    private func lockTableAndCheckRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
         let conclude: (Bool) -> Void = { isMet in
             if !isMet { connection.query("UNLOCK TABLES") { _ in } }
             done(isMet)
         }
-        lease.query(Array("LOCK TABLES ".utf8) + condition.name + Array(" WRITE".utf8)) { locked in
+        lease.query(Array("LOCK TABLES ".utf8) + condition.quotedTableName + Array(" WRITE".utf8)) { locked in
             guard case .success = locked else { return done(false) }
-            lease.query(Array("SELECT EXISTS (SELECT 1 FROM ".utf8) + condition.name + Array(")".utf8)) { result in
-                if (try? result.get())?.first == "0" { return conclude(true) }
-                if condition.question == .hasOrder { orderRows(condition, conclude) } else { conclude(false) }
+            lease.query(Array("SELECT EXISTS (SELECT 1 FROM ".utf8) + condition.quotedTableName + Array(")".utf8)) { result in
+                if (try? result.get())?.firstField == "0" { return conclude(true) }
+                if condition.requirement == .hasStableRowOrder { sortTableRows(condition, conclude) } else { conclude(false) }
             }
         }
     }
 
-    private func orderRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
-        lease.query(RowOrder.query(condition, connection.charset)) { result in
-            guard let order = (try? result.get()).flatMap({ RowOrder(condition.name, numbered: condition.numbered, $0) }) else { return done(false) }
-            lease.query(order.isDeterministicQuery) { result in
-                guard (try? result.get())?.first == "1" else { return done(false) }
-                lease.query(order.statement) { done((try? $0.get()) != nil) }
+    private func sortTableRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
+        lease.query(RowOrder.columnsQuery(condition, connection.charset)) { result in
+            guard let order = (try? result.get()).flatMap({ RowOrder(condition.quotedTableName, numbered: condition.autoIncrementColumn, $0) }) else { return done(false) }
+            lease.query(order.determinismCheckSQL) { result in
+                guard (try? result.get())?.firstField == "1" else { return done(false) }
+                lease.query(order.alterOrderBySQL) { done((try? $0.get()) != nil) }
             }
         }
     }
@@ -102,20 +102,20 @@ struct DDLPreflight {
 
 extension TablePrecondition {
     /// The quoted table name, qualified by its database if it has one.
-    var name: [UInt8] { (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table) }
+    var quotedTableName: [UInt8] { (database.map { SQLText.quoted(name: $0) + [UInt8(ascii: ".")] } ?? []) + SQLText.quoted(name: table) }
 
     /// Returns a query for one row of table metadata. If the table does not exist, the row is missing or its engine is NULL.
-    fileprivate func shapeQuery(_ charset: String) -> [UInt8] {
-        let schema = database.map { SQLText.literal($0, in: charset) } ?? "DATABASE()"
-        let name = SQLText.literal(table, in: charset)
+    fileprivate func metadataQuery(_ charset: String) -> [UInt8] {
+        let schema = database.map { SQLText.hexLiteral($0, in: charset) } ?? "DATABASE()"
+        let name = SQLText.hexLiteral(table, in: charset)
         let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(name)"
-        let dropped = besides.isEmpty ? "" : " AND INDEX_NAME NOT IN (\(besides.map { SQLText.literal($0, in: charset) }.joined(separator: ",")))"
+        let dropped = droppedKeyAndColumnNames.isEmpty ? "" : " AND INDEX_NAME NOT IN (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ",")))"
         let droppedColumns =
-            besides.isEmpty
+            droppedKeyAndColumnNames.isEmpty
             ? ""
             : """
              AND INDEX_NAME NOT IN (SELECT INDEX_NAME FROM information_schema.STATISTICS WHERE \(place) AND COLUMN_NAME IN \
-            (\(besides.map { SQLText.literal($0, in: charset) }.joined(separator: ","))))
+            (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ","))))
             """
         let text = """
             SELECT (SELECT ENGINE FROM information_schema.TABLES WHERE \(place)) AS engine, \
@@ -130,22 +130,22 @@ extension TablePrecondition {
         return Array(text.utf8)
     }
 
-    private var besides: [[UInt8]] {
-        switch question {
+    private var droppedKeyAndColumnNames: [[UInt8]] {
+        switch requirement {
         case .hasUniqueKey(let names), .hasUniqueKeyIfSpatial(let names): names
-        case .isEmpty, .hasOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferences: []
+        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables: []
         }
     }
 
     /// Whether the metadata satisfies the precondition. Returns nil if that depends on the table's rows.
-    fileprivate func isRight(_ shape: SmallResult) -> Bool? {
+    fileprivate func isSatisfied(_ shape: SmallResult) -> Bool? {
         let isInnoDB = shape["engine"] == "InnoDB"
-        switch question {
+        switch requirement {
         case .isEmpty: return nil
-        case .hasOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
+        case .hasStableRowOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
         case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
         case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"
-        case .isPermanent, .hasNoReferences: return true
+        case .isPermanent, .hasNoReferencedTables: return true
         case .hasNoCascade: return shape["cascades"] == "0"
         case .isUnversioned: return shape["versioned"] != "1"
         }

@@ -7,8 +7,8 @@ import StatementGate
 struct LocalStatement {
     var statement: Statement
     let replies: any ReplySink
-    let done: (ExecutionOutcome) -> Void
-    var idPlan: TransactionIDPlan? { didSet { if idPlan != nil { mayRetry = false } } }
+    let onOutcome: (ExecutionOutcome) -> Void
+    var transactionIDPlan: TransactionIDPlan? { didSet { if transactionIDPlan != nil { mayRetry = false } } }
     /// Whether the statement may run again on another connection if its connection turns out to be closed.
     var mayRetry: Bool
     /// Whether the session may route the statement again if the database refuses it because of a role change.
@@ -16,23 +16,23 @@ struct LocalStatement {
     var unknownTableError: ReplyError?
 
     init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {
-        (self.statement, self.replies, self.done) = (statement, replies, done)
-        mayRetry = statement.kind.statementClass == .read && statement.kind.statementCount == 1
+        (self.statement, self.replies, self.onOutcome) = (statement, replies, done)
+        mayRetry = statement.classification.statementClass == .read && statement.classification.statementCount == 1
     }
 
-    var kind: Classification { _read { yield statement.kind } }
+    var classification: Classification { _read { yield statement.classification } }
 
     /// Answers with an error in place of running the statement.
     func refuse(_ error: ReplyError) {
         replies.failed(error)
-        done(.failed(error.code))
+        onOutcome(.failed(error.code))
     }
 
     /// Returns a copy that runs `first` before it reports its outcome.
-    func followed(by first: @escaping () -> Void) -> LocalStatement {
-        LocalStatement(statement, replies: replies) { [done] in
+    func withCompletionStep(by first: @escaping () -> Void) -> LocalStatement {
+        LocalStatement(statement, replies: replies) { [onOutcome] in
             first()
-            done($0)
+            onOutcome($0)
         }
     }
 }
@@ -46,7 +46,7 @@ extension ReplyError {
     static func localConnectionLost(_ error: DatabaseError, hadState: Bool, isRolledBack: Bool = false) -> ReplyError {
         let state = hadState ? " the session's transaction and settings are gone," : ""
         let effect = " whether this statement took effect is not known: check before you send it again"
-        var reply = ReplyError(.connectionLost, "the connection to this node's database broke (\(error.text)):\(state)\(effect)")
+        var reply = ReplyError(.connectionLost, "the connection to this node's database broke (\(error.messageText)):\(state)\(effect)")
         reply.isRolledBack = isRolledBack
         return reply
     }

@@ -10,12 +10,12 @@ import StatementGate
 /// The shared client account has no privileges over the server or its accounts. A statement that only administers them runs under one of the
 /// node's accounts on a cleared connection, while the session's own connection is set aside.
 final class PrivilegedConnections {
-    private struct Parked {
+    private struct ParkedConnection {
         let connection: MariaDBConnection
         var state: LocalState.ConnectionState
     }
 
-    private static let lexicalSettings = """
+    private static let lexicalSettingsSQL = """
         SELECT CONCAT('sql_mode=''', @@sql_mode, ''', character_set_client=', @@character_set_client, \
         ', collation_connection=', @@collation_connection)
         """
@@ -24,63 +24,63 @@ final class PrivilegedConnections {
     private let connections: SessionConnection
     private unowned let executor: LocalExecutor
     /// The session's own connection, while a statement runs on a privileged one.
-    private var own: Parked?
+    private var parkedOwnConnection: ParkedConnection?
     /// A privileged connection that holds locks for the session, such as FLUSH TABLES WITH READ LOCK.
-    private var locks: Parked?
+    private var lockHoldingConnection: ParkedConnection?
     /// Whether the last statement ran on a privileged connection, which then has its diagnostics.
-    private var ranLast = false
+    private var ranLastStatement = false
 
     init(_ scope: SessionScope, _ connections: SessionConnection, _ executor: LocalExecutor) {
         (self.scope, self.connections, self.executor) = (scope, connections, executor)
     }
 
     private var environment: SessionEnvironment { scope.environment }
-    var holdsLocks: Bool { locks != nil }
+    var holdsLocks: Bool { lockHoldingConnection != nil }
 
     /// Runs or refuses the statement. Returns false if it belongs on the session's own connection.
-    func handle(_ statement: LocalStatement) -> Bool {
-        let kind = statement.kind
-        if kind.facts.contains(.readsDiagnostics), ranLast {
-            let lease = statement.statement.readsOnlyWarnings ? connections.leaseRetained(for: statement.statement) : nil
-            if let lease { executor.prepare(lease, for: parkOwnConnection(for: statement)) } else { statement.refuse(.diagnosticsGone) }
+    func handleIfPrivileged(_ statement: LocalStatement) -> Bool {
+        let kind = statement.classification
+        if kind.sessionFacts.contains(.readsDiagnostics), ranLastStatement {
+            let lease = statement.statement.readsOnlyWarnings ? connections.leaseDiagnosticsConnection(for: statement.statement) : nil
+            if let lease { executor.prepareConnectionAndRun(lease, for: parkOwnConnection(for: statement)) } else { statement.refuse(.diagnosticsGone) }
             return true
         }
-        ranLast = false
-        if let locks {
-            if kind.office == .server || kind.facts.contains(.unlocksTables) {
-                run(statement, on: locks)
+        ranLastStatement = false
+        if let lockHoldingConnection {
+            if kind.adminScope == .server || kind.sessionFacts.contains(.unlocksTables) {
+                run(statement, on: lockHoldingConnection)
                 return true
             }
-            if let error = conflict(of: kind, with: locks.state.pins) {
+            if let error = lockConflictError(of: kind, with: lockHoldingConnection.state.pins) {
                 statement.refuse(error)
                 return true
             }
         }
-        guard let account = kind.office.flatMap({ environment.database?.account(for: $0, isOperator: scope.identity.isOperator) }) else {
+        guard let account = kind.adminScope.flatMap({ environment.database?.account(for: $0, isOperator: scope.identity.isOperator) }) else {
             return false
         }
-        guard kind.facts.contains(.implicitlyCommits), let pinned = connections.pinned else {
+        guard kind.sessionFacts.contains(.implicitlyCommits), let pinned = connections.pinnedConnection else {
             run(statement, as: account)
             return true
         }
-        if scope.local.pins.contains(.tableLocks) {
-            runUnlessLocked(statement, connections.begin(on: pinned))
-        } else if scope.local.inTransaction {
-            commit(connections.begin(on: pinned), before: statement) { [self] in run(statement, as: account) }
+        if scope.localState.pins.contains(.tableLocks) {
+            runUnlessTablesLocked(statement, connections.beginLease(on: pinned))
+        } else if scope.localState.inTransaction {
+            commit(connections.beginLease(on: pinned), before: statement) { [self] in run(statement, as: account) }
         } else {
             run(statement, as: account)
         }
         return true
     }
 
-    func close() { for parked in [own.take(), locks.take()] { if let parked { environment.pool.discard(parked.connection) } } }
+    func close() { for parked in [parkedOwnConnection.take(), lockHoldingConnection.take()] { if let parked { environment.pool.discard(parked.connection) } } }
 
     /// Returns MariaDB's error for a statement that would wait for its own session's locks.
-    private func conflict(of kind: Classification, with locks: PinReasons) -> ReplyError? {
+    private func lockConflictError(of kind: Classification, with locks: PinReasons) -> ReplyError? {
         let isBackup = locks.contains(.backupStage)
         let writing: SessionFacts = [.locksForWriting, .callsRoutine, .callsFunction, .advancesSequence]
-        let mayWrite = kind.isWrite || kind.transaction == .xa || !kind.facts.isDisjoint(with: writing)
-        guard mayWrite || isBackup && kind.facts.contains(.locksTables) else { return nil }
+        let mayWrite = kind.isWrite || kind.transactionVerb == .xa || !kind.sessionFacts.isDisjoint(with: writing)
+        guard mayWrite || isBackup && kind.sessionFacts.contains(.locksTables) else { return nil }
         return isBackup
             ? Self.serverError(4145, "Can't execute the command as you have a BACKUP STAGE active")
             : Self.serverError(1223, "Can't execute the query because you have a conflicting read lock")
@@ -91,14 +91,14 @@ final class PrivilegedConnections {
     }
 
     /// Probes whether LOCK TABLES is still in effect, since dropping the last locked table ends it. The probe fails under LOCK TABLES.
-    private func runUnlessLocked(_ statement: LocalStatement, _ lease: ConnectionLease) {
+    private func runUnlessTablesLocked(_ statement: LocalStatement, _ lease: ConnectionLease) {
         lease.query("SELECT 1 FROM ddbnode.outcomes LIMIT 0") { [self] result in
             connections.endLease()
             guard case .success = result else {
                 let message = "Can't execute the given command because you have active locked tables or an active transaction"
                 return statement.refuse(Self.serverError(1192, message))
             }
-            scope.local.tableLocksReleased()
+            scope.localState.tableLocksReleased()
             executor.run(statement)
         }
     }
@@ -106,26 +106,26 @@ final class PrivilegedConnections {
     /// Performs the implicit commit that the statement would cause on the session's own connection.
     private func commit(_ lease: ConnectionLease, before statement: LocalStatement, then next: @escaping () -> Void) {
         lease.mayCommit = true
-        if environment.commitsWait { connections.watchCommit(of: statement, lease) }
+        if environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease) }
         let proceed: (ReplyError?) -> Void = { [self] error in
-            connections.settle()
+            connections.pinOrReleaseConnection()
             if let error { statement.refuse(error) } else { next() }
         }
         lease.commit { [self] result in
             if case .success(let gtid) = result {
-                environment.outcomes.ended(on: lease.connection, gtid)
-                if let gtid { environment.committed(gtid) }
+                environment.outcomes.transactionEnded(on: lease.connection, gtid)
+                if let gtid { environment.recordCommit(gtid) }
             }
-            guard lease.isActive else { return environment.orphanedCommits.ended(lease.connection) }
-            lease.stopWatchingCommit()
+            guard lease.isActive else { return environment.orphanedCommits.closeIfOrphaned(lease.connection) }
+            lease.cancelCommitTimeoutCheck()
             switch result {
             case .failure(let error) where error.lostConnection:
-                connections.lose(lease.connection)
+                connections.discardWithSessionState(lease.connection)
                 statement.refuse(.localConnectionLost(error, hadState: true))
             case .failure(let error): proceed(error.reply)
             case .success(nil): proceed(nil)
             case .success(let gtid?):
-                scope.local.lastGTID = gtid
+                scope.localState.lastGTID = gtid
                 lease.awaitQuorum(Position(gtid), done: proceed)
             }
         }
@@ -135,71 +135,71 @@ final class PrivilegedConnections {
 
     private func run(_ original: LocalStatement, as account: DatabaseAccount) {
         let statement = parkOwnConnection(for: original)
-        connections.acquire(for: statement, account: account, database: scope.local.database, preferred: nil) { [self] lease in
+        connections.acquireLease(for: statement, account: account, database: scope.localState.database, preferred: nil) { [self] lease in
             let fail: (DatabaseError) -> Void = { [self] error in
-                connections.discardUnused()
+                connections.discardUnusedConnection()
                 statement.refuse(error.replyBeforeStatement)
             }
             // State that another statement left must not affect one with more privileges.
-            lease.renew { [self] result in
+            lease.resetConnection { [self] result in
                 if case .failure(let error) = result { return fail(error) }
                 copySettings(to: lease, for: statement) { [self] error in
                     if let error { return fail(error) }
                     // The connection now holds only this session's state, so it need not be cleared again.
-                    lease.connection.lastUser = scope.identity.number
-                    executor.prepare(lease, for: statement)
+                    lease.connection.lastSessionID = scope.identity.clientNumber
+                    executor.prepareConnectionAndRun(lease, for: statement)
                 }
             }
         }
     }
 
-    private func run(_ original: LocalStatement, on held: Parked) {
+    private func run(_ original: LocalStatement, on held: ParkedConnection) {
         let statement = parkOwnConnection(for: original, switchingTo: held)
-        locks = nil
-        if statement.kind.facts.contains(.unlocksTables), let parked = own, parked.state.pins.contains(.tableLocks) {
+        lockHoldingConnection = nil
+        if statement.classification.sessionFacts.contains(.unlocksTables), let parked = parkedOwnConnection, parked.state.pins.contains(.tableLocks) {
             parked.connection.query("UNLOCK TABLES") { _ in }
-            own?.state.pins.remove(.tableLocks)
+            parkedOwnConnection?.state.pins.remove(.tableLocks)
         }
         // The settings may have changed since the locks were taken.
-        copySettings(to: connections.begin(on: held.connection), for: statement) { [self] error in
+        copySettings(to: connections.beginLease(on: held.connection), for: statement) { [self] error in
             connections.endLease()
             if let error { statement.refuse(error.replyBeforeStatement) } else { executor.runOnSessionConnection(statement) }
         }
     }
 
     /// Sets the session's own connection aside. Returns a copy of the statement that restores that connection when it ends.
-    private func parkOwnConnection(for statement: LocalStatement, switchingTo other: Parked? = nil) -> LocalStatement {
-        own = exchange(for: other)
-        return statement.followed { [self] in
-            ranLast = true
-            guard let used = exchange(for: own.take()) else { return }
+    private func parkOwnConnection(for statement: LocalStatement, switchingTo other: ParkedConnection? = nil) -> LocalStatement {
+        parkedOwnConnection = swapPinnedConnection(for: other)
+        return statement.withCompletionStep { [self] in
+            ranLastStatement = true
+            guard let used = swapPinnedConnection(for: parkedOwnConnection.take()) else { return }
             // After `SET GLOBAL autocommit=0` every connection seems to hold state, so only locks count.
             guard !used.state.pins.isDisjoint(with: [.tableLocks, .backupStage, .backupLock]) else {
                 return environment.pool.discard(used.connection)
             }
-            locks = Parked(connection: used.connection, state: LocalState.ConnectionState(pins: used.state.pins))
+            lockHoldingConnection = ParkedConnection(connection: used.connection, state: LocalState.ConnectionState(pins: used.state.pins))
         }
     }
 
-    private func exchange(for other: Parked?) -> Parked? {
-        let state = scope.local.switchConnection(to: other?.state ?? LocalState.ConnectionState())
-        return connections.exchangePinned(other?.connection).map { Parked(connection: $0, state: state) }
+    private func swapPinnedConnection(for other: ParkedConnection?) -> ParkedConnection? {
+        let state = scope.localState.switchConnection(to: other?.state ?? LocalState.ConnectionState())
+        return connections.swapPinnedConnection(other?.connection).map { ParkedConnection(connection: $0, state: state) }
     }
 
     /// Copies the session's lexical settings and user variables to the leased connection, so that the server parses the SQL as the gate did.
     private func copySettings(to lease: ConnectionLease, for statement: LocalStatement, done: @escaping (DatabaseError?) -> Void) {
-        guard let own else { return done(nil) }
+        guard let parkedOwnConnection else { return done(nil) }
         // In an account statement, `@host` is not a variable.
-        let names = statement.kind.office == .server ? statement.kind.userVariables.map { [UInt8(ascii: "@")] + SQLText.quoted(name: $0) } : []
+        let names = statement.classification.adminScope == .server ? statement.classification.userVariables.map { [UInt8(ascii: "@")] + SQLText.quoted(name: $0) } : []
         let separator = Array(", ".utf8)
-        own.connection.query(Array(Self.lexicalSettings.utf8) + names.flatMap { separator + $0 }) { result in
+        parkedOwnConnection.connection.query(Array(Self.lexicalSettingsSQL.utf8) + names.flatMap { separator + $0 }) { result in
             guard lease.isActive else { return }
             let found: SmallResult
             do throws(DatabaseError) { found = try result.get() } catch { return done(error) }
             // FLUSH TABLES would wait forever for the session's own open handlers.
-            let timeout = own.state.pins.contains(.handlers) ? ", lock_wait_timeout=5" : ""
-            var sql = Array("SET SESSION \(found.first ?? "")\(timeout)".utf8)
-            for (index, name) in names.enumerated() { sql += separator + name + Array("=\(found.literal(index + 1))".utf8) }
+            let timeout = parkedOwnConnection.state.pins.contains(.openHandlers) ? ", lock_wait_timeout=5" : ""
+            var sql = Array("SET SESSION \(found.firstField ?? "")\(timeout)".utf8)
+            for (index, name) in names.enumerated() { sql += separator + name + Array("=\(found.sqlLiteral(index + 1))".utf8) }
             lease.query(sql) { if case .failure(let error) = $0 { done(error) } else { done(nil) } }
         }
     }

@@ -16,9 +16,9 @@ final class ReplyStream: ResultSink {
 
     let acceptsPieces = true
     /// Whether the statement is a read, including one that takes locks or calls functions.
-    let isQuery: Bool
-    let beganNs = EventLoop.now()
-    private(set) var hasWritten = false
+    let isReadQuery: Bool
+    let beganNs = EventLoop.nowNanoseconds()
+    private(set) var hasSentToClient = false
     /// The last insert ID that a result reported, or 0.
     private(set) var insertID: UInt64 = 0
     /// The GTID of the last commit that a result reported.
@@ -26,80 +26,80 @@ final class ReplyStream: ResultSink {
     private(set) var changedSession = false
 
     private let replies: any ReplySink
-    private let applied: AppliedPosition
+    private let appliedPosition: AppliedPosition
     /// The statement's connection if it is a write. Used to omit the position from the reply while the transaction is open.
-    private unowned let writer: MariaDBConnection?
+    private unowned let writingConnection: MariaDBConnection?
     /// Whether a procedure's final status is merged into the end of its last result set, as the text protocol requires.
     private let mergesCallStatus: Bool
-    private let bytesBefore: UInt64
-    private let finished: (ReplyStream, End) -> Void
-    private var isInRows = false
+    private let writtenBytesAtStart: UInt64
+    private let onFinish: (ReplyStream, End) -> Void
+    private var isInResultSet = false
     /// The end of a result set, held back until it is known whether another result follows.
-    private var heldEnd: ResultEnd?
-    private var isDetached = false
+    private var pendingResultEnd: ResultEnd?
+    private var discardsResults = false
 
     init(
         _ statement: LocalStatement, isDriver: Bool, applied: AppliedPosition, connection: MariaDBConnection?,
         finished: @escaping (ReplyStream, End) -> Void
     ) {
-        (replies, self.applied, self.finished, bytesBefore) = (statement.replies, applied, finished, statement.replies.writtenBytes)
-        writer = statement.kind.isWrite ? connection : nil
-        mergesCallStatus = !isDriver && statement.kind.facts.contains(.callsRoutine) && statement.kind.statementCount == 1
-        isQuery = statement.kind.classes.isSubset(of: Self.queryClasses)
+        (replies, self.appliedPosition, self.onFinish, writtenBytesAtStart) = (statement.replies, applied, finished, statement.replies.writtenBytes)
+        writingConnection = statement.classification.isWrite ? connection : nil
+        mergesCallStatus = !isDriver && statement.classification.sessionFacts.contains(.callsRoutine) && statement.classification.statementCount == 1
+        isReadQuery = statement.classification.classes.isSubset(of: Self.queryClasses)
     }
 
-    var writtenBytes: UInt64 { replies.writtenBytes - bytesBefore }
-    var isFull: Bool { !isDetached && replies.isFull }
+    var writtenBytes: UInt64 { replies.writtenBytes - writtenBytesAtStart }
+    var isFull: Bool { !discardsResults && replies.isFull }
 
     func columns(_ columns: [ColumnDefinition]) {
-        guard !isDetached else { return }
-        if let heldEnd { send(heldEnd, more: true) }
-        (hasWritten, isInRows) = (true, true)
+        guard !discardsResults else { return }
+        if let pendingResultEnd { send(pendingResultEnd, more: true) }
+        (hasSentToClient, isInResultSet) = (true, true)
         replies.columns(columns)
     }
 
-    func row(_ row: borrowing ResultRow) { if !isDetached { replies.row(row) } }
-    func piece(_ piece: PayloadChunk) { if !isDetached { replies.piece(piece) } }
+    func row(_ row: borrowing ResultRow) { if !discardsResults { replies.row(row) } }
+    func piece(_ piece: PayloadChunk) { if !discardsResults { replies.piece(piece) } }
     func wantsFile(_ name: [UInt8]) { replies.wantsFile(name) }
-    func progress(_ report: [UInt8]) { if !isDetached { replies.progress(report) } }
+    func progress(_ report: [UInt8]) { if !discardsResults { replies.progress(report) } }
 
     func prepared(_ statement: PreparedStatement) {
-        guard !isDetached else { return }
-        hasWritten = true
+        guard !discardsResults else { return }
+        hasSentToClient = true
         replies.prepared(statement)
     }
 
     func ended(_ end: ResultEnd) {
         if end.insertID != 0 { insertID = end.insertID }
         gtid = end.position?.gtid ?? gtid
-        changedSession = changedSession || end.changedSession
-        if isInRows { heldEnd = end }
-        guard end.more else { return finished(self, .success(end)) }
-        if !isInRows || !mergesCallStatus { send(end, more: true) }
+        changedSession = changedSession || end.hasSessionChanged
+        if isInResultSet { pendingResultEnd = end }
+        guard end.hasMoreResults else { return onFinish(self, .success(end)) }
+        if !isInResultSet || !mergesCallStatus { send(end, more: true) }
     }
 
-    func failed(_ error: DatabaseError) { finished(self, .failure(error)) }
+    func failed(_ error: DatabaseError) { onFinish(self, .failure(error)) }
 
-    func close(_ end: ResultEnd) {
+    func sendFinalEnd(_ end: ResultEnd) {
         var end = end
-        end.warnings = max(end.warnings, heldEnd?.warnings ?? 0)
+        end.warningCount = max(end.warningCount, pendingResultEnd?.warningCount ?? 0)
         send(end, more: false)
     }
 
-    func fail(_ error: ReplyError) {
-        isDetached = true
+    func sendError(_ error: ReplyError) {
+        discardsResults = true
         replies.failed(error)
     }
 
-    func abandon() { isDetached = true }
+    func discardRemainingResults() { discardsResults = true }
 
     /// Adds a position to the result: a committed write's own, the applied position for a read, and none for an uncommitted write.
     private func send(_ end: ResultEnd, more: Bool) {
-        (isInRows, heldEnd) = (false, nil)
-        guard !isDetached else { return }
-        hasWritten = true
+        (isInResultSet, pendingResultEnd) = (false, nil)
+        guard !discardsResults else { return }
+        hasSentToClient = true
         var end = end
-        (end.position, end.more) = (gtid.map { Position($0) } ?? (writer?.inTransaction == true ? nil : applied.value), more)
+        (end.position, end.hasMoreResults) = (gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.value), more)
         replies.ended(end)
     }
 }

@@ -8,28 +8,28 @@ import StatementGate
 /// a separate ALTER TABLE, so the order is the same on every node.
 struct RowOrder {
     /// The server sorts by only the first 1,024 bytes of a value, and a character takes up to eight.
-    private static let charactersMax = 100
+    private static let sortableCharactersMax = 100
 
-    let table: [UInt8]
-    private let numbered: [UInt8]?
+    let quotedTableName: [UInt8]
+    private let autoIncrementColumn: [UInt8]?
     /// The quoted column names. `isText` is true if the column has a collation.
     private let columns: [(name: [UInt8], isText: Bool)]
 
     /// Returns a query that lists the table's columns: the name in hexadecimal, and whether it is a text column.
-    static func query(_ look: TablePrecondition, _ charset: String) -> [UInt8] {
-        let schema = look.database.map { SQLText.literal($0, in: charset) } ?? "DATABASE()"
+    static func columnsQuery(_ look: TablePrecondition, _ charset: String) -> [UInt8] {
+        let schema = look.database.map { SQLText.hexLiteral($0, in: charset) } ?? "DATABASE()"
         return Array(
             """
             SELECT HEX(CONVERT(COLUMN_NAME USING utf8mb4)) AS name, COLLATION_NAME IS NOT NULL AS is_text FROM information_schema.COLUMNS \
-            WHERE TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.literal(look.table, in: charset)) ORDER BY ORDINAL_POSITION
+            WHERE TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(look.table, in: charset)) ORDER BY ORDINAL_POSITION
             """.utf8)
     }
 
     /// Returns nil if `found` is not a valid list of columns. The AUTO_INCREMENT column `numbered` is sorted in descending order, because
     /// the server continues numbering after the greatest value it has seen.
     init?(_ table: [UInt8], numbered: [UInt8]?, _ found: SmallResult) {
-        self.table = table
-        self.numbered = numbered
+        self.quotedTableName = table
+        self.autoIncrementColumn = numbered
         var columns: [(name: [UInt8], isText: Bool)] = []
         for row in found.rows {
             guard row.count == 2, let name = row[0].flatMap(Self.bytes) else { return nil }
@@ -47,20 +47,20 @@ struct RowOrder {
 
     /// A query that returns 1 if rows that sort as equal are identical, so that the order is deterministic. It names the table only once,
     /// because it may run under LOCK TABLES.
-    var isDeterministicQuery: [UInt8] {
+    var determinismCheckSQL: [UInt8] {
         var doubts = Array("FALSE".utf8)
         for column in columns where column.isText {
             doubts += Array(" OR COUNT(DISTINCT CAST(".utf8) + column.name + Array(" AS BINARY))>1".utf8)
-            doubts += Array(" OR MAX(CHAR_LENGTH(".utf8) + column.name + Array("))>\(Self.charactersMax)".utf8)
+            doubts += Array(" OR MAX(CHAR_LENGTH(".utf8) + column.name + Array("))>\(Self.sortableCharactersMax)".utf8)
         }
-        return Array("SELECT NOT EXISTS (SELECT 1 FROM ".utf8) + table + Array(" GROUP BY ".utf8) + list + Array(" HAVING ".utf8) + doubts
+        return Array("SELECT NOT EXISTS (SELECT 1 FROM ".utf8) + quotedTableName + Array(" GROUP BY ".utf8) + columnListSQL + Array(" HAVING ".utf8) + doubts
             + Array(")".utf8)
     }
 
-    private var list: [UInt8] { Array(columns.map(\.name).joined(separator: [UInt8(ascii: ",")])) }
+    private var columnListSQL: [UInt8] { Array(columns.map(\.name).joined(separator: [UInt8(ascii: ",")])) }
 
-    var statement: [UInt8] {
-        Array("ALTER TABLE ".utf8) + table + Array(" ORDER BY ".utf8) + (numbered.map { SQLText.quoted(name: $0) + Array(" DESC,".utf8) } ?? [])
-            + list
+    var alterOrderBySQL: [UInt8] {
+        Array("ALTER TABLE ".utf8) + quotedTableName + Array(" ORDER BY ".utf8) + (autoIncrementColumn.map { SQLText.quoted(name: $0) + Array(" DESC,".utf8) } ?? [])
+            + columnListSQL
     }
 }

@@ -8,7 +8,7 @@ import StatementGate
 /// Runs one statement on a prepared connection, waits for the quorum if it committed, and records its effects on the session.
 struct StatementRunner {
     /// ER_BAD_TABLE_ERROR
-    private static let unknownTable: UInt32 = 1051
+    private static let unknownTableErrorNumber: UInt32 = 1051
 
     let scope: SessionScope
     let connections: SessionConnection
@@ -19,14 +19,14 @@ struct StatementRunner {
     /// On a master, resolves dynamic SQL and checks DDL preconditions first.
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
         guard environment.role == .master else { return execute(statement, lease) }
-        if let text = statement.kind.dynamicText { return resolve(text, statement, lease) }
-        guard statement.kind.determinism.engineInsertionOffset != nil || !statement.kind.determinism.looks.isEmpty else {
+        if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
+        guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty else {
             return execute(statement, lease)
         }
-        let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.local.pins)
+        let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.localState.pins)
         var named = statement
-        named.statement = preflight.namingEngine(statement.statement)
-        preflight.check(statement.kind.determinism.looks) { [named] verdict in
+        named.statement = preflight.addingEngineClause(statement.statement)
+        preflight.check(statement.classification.determinism.tablePreconditions) { [named] verdict in
             switch verdict {
             case .allowed: execute(named, lease)
             case .allowedUnderLock:
@@ -39,31 +39,31 @@ struct StatementRunner {
     }
 
     private func refuse(_ statement: LocalStatement, _ error: ReplyError) {
-        connections.settle()
+        connections.pinOrReleaseConnection()
         statement.refuse(error)
     }
 
     /// Has the server evaluate the text of `PREPARE … FROM @text` or `EXECUTE IMMEDIATE expression`, and writes it into the statement,
     /// so that the gate can check it like any other.
-    private func resolve(_ text: Classification.DynamicText, _ statement: LocalStatement, _ lease: ConnectionLease) {
+    private func resolveDynamicSQL(_ text: Classification.DynamicText, _ statement: LocalStatement, _ lease: ConnectionLease) {
         let original = statement.statement
         // The server reads the text in the client's character set, unless it is binary. The newline ends a trailing comment.
-        var query = original.kind.facts.contains(.setsForStatement) ? Array(original.sql[..<text.start]) : []
+        var query = original.classification.sessionFacts.contains(.setsForStatement) ? Array(original.sql[..<text.statementOffset]) : []
         query += "SELECT IF(CHARSET(s) LIKE _binary'binary', HEX(s), HEX(CONVERT(s USING \(lease.connection.charset)))) FROM (SELECT (".utf8
-        query += original.sql[text.expression]
+        query += original.sql[text.expressionRange]
         query += "\n) AS s) AS d".utf8
         lease.query(query) { result in
             let hex: String?
-            do throws(DatabaseError) { hex = try result.get().first } catch { return refuse(statement, error.replyBeforeStatement) }
+            do throws(DatabaseError) { hex = try result.get().firstField } catch { return refuse(statement, error.replyBeforeStatement) }
             var (sql, resolved) = (original.sql, statement)
-            sql.replaceSubrange(text.expression, with: Array(" \(hex.map { "_binary x'\($0)'" } ?? "NULL") ".utf8))
+            sql.replaceSubrange(text.expressionRange, with: Array(" \(hex.map { "_binary x'\($0)'" } ?? "NULL") ".utf8))
             // The server has its own error for an empty text.
             guard hex?.isEmpty == false else {
-                resolved.statement = Statement(sql, original.kind, form: original.form)
+                resolved.statement = Statement(sql, original.classification, form: original.form)
                 return execute(resolved, lease)
             }
             do throws(ReplyError) {
-                guard let kind = try SessionGate(scope: scope, connection: connections).classifyResolved(sql) else {
+                guard let kind = try SessionGate(scope: scope, connection: connections).classifyResolvedDynamicSQL(sql) else {
                     return execute(statement, lease)
                 }
                 // Dynamic SQL that is still unresolved runs under a sql_mode that only the server knows. Resolving it again would loop forever.
@@ -83,33 +83,33 @@ struct StatementRunner {
     // MARK: Execution
 
     private func execute(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        let (connection, facts) = (lease.connection, statement.kind.facts)
+        let (connection, facts) = (lease.connection, statement.classification.sessionFacts)
         let ids = TransactionIDRecorder(scope: scope, connections: connections, lease: lease)
-        if ids.hasWork(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
-        if facts.contains(.readsLastGTID), connection.lastGTID != scope.local.lastGTID {
+        if ids.needsPreparation(before: statement) { return ids.prepare(statement) { execute($0, lease) } }
+        if facts.contains(.readsLastGTID), connection.lastGTID != scope.localState.lastGTID {
             // Recording the effects pins the session to this connection, so that `@@last_gtid` is correct after the session's next write.
             recordEffects(of: statement, on: connection)
-            let own = scope.local.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
+            let own = scope.localState.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
             let message = "@@last_gtid is another session's on this database connection: \(own); it is correct after the next write"
             return refuse(statement, ReplyError(.diagnosticsGone, message))
         }
-        lease.mayCommit = statement.kind.mayCommit
+        lease.mayCommit = statement.classification.mayCommit
         if !facts.contains(.readsDiagnostics) { restoreInsertID(on: connection) }
-        let stream = ReplyStream(statement, isDriver: scope.state.isDriver, applied: environment.applied, connection: connection) { stream, end in
-            guard let plan = statement.idPlan else {
-                ids.ran(statement, end, stream)
-                return finish(statement, end, stream, lease)
+        let stream = ReplyStream(statement, isDriver: scope.state.isDriverClient, applied: environment.appliedPosition, connection: connection) { stream, end in
+            guard let plan = statement.transactionIDPlan else {
+                ids.trackIDAfterStatement(statement, end, stream)
+                return statementEnded(statement, end, stream, lease)
             }
-            ids.complete(plan, statement, end, stream) { finish(statement, $0, stream, lease) }
+            ids.completePlan(plan, statement, end, stream) { statementEnded(statement, $0, stream, lease) }
         }
-        lease.stream = stream
-        if lease.mayCommit, environment.commitsWait { connections.watchCommit(of: statement, lease) }
+        lease.replyStream = stream
+        if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease) }
         connection.execute(statement.statement.sql, as: statement.statement.form, stream)
     }
 
     /// Gives the connection the session's LAST_INSERT_ID(). Functions, triggers and views may read it even if the SQL does not mention it.
     private func restoreInsertID(on connection: MariaDBConnection) {
-        let (id, session) = (scope.local.lastInsertID, scope.identity.number)
+        let (id, session) = (scope.localState.lastInsertID, scope.identity.clientNumber)
         let isRight = connection.insertID == id && (connection.insertIDOwner == session || connection.isInsertIDCertain)
         connection.insertIDOwner = session
         guard !isRight else { return }
@@ -118,145 +118,145 @@ struct StatementRunner {
         (connection.insertID, connection.isInsertIDCertain) = (id, true)
     }
 
-    private func finish(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        if let gtid = stream.gtid { environment.committed(gtid) }
-        guard lease.isActive else { return environment.orphanedCommits.ended(lease.connection) }
-        lease.stream = nil
-        lease.stopWatchingCommit()
-        if let gtid = stream.gtid { scope.local.lastGTID = gtid }
-        if case .success = end, statement.kind.facts.contains(.setsCharset), let name = Charsets.unreadableCharset(of: lease.connection) {
+    private func statementEnded(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if let gtid = stream.gtid { environment.recordCommit(gtid) }
+        guard lease.isActive else { return environment.orphanedCommits.closeIfOrphaned(lease.connection) }
+        lease.replyStream = nil
+        lease.cancelCommitTimeoutCheck()
+        if let gtid = stream.gtid { scope.localState.lastGTID = gtid }
+        if case .success = end, statement.classification.sessionFacts.contains(.setsCharset), let name = Charsets.unreadableCharset(of: lease.connection) {
             let message = "in the character set \(name) the node can't tell where names end, so the session was set back to utf8mb4; use utf8mb4"
-            return fail(statement, ReplyError(.unknownStatement, message), stream, lease)
+            return failAfterExecution(statement, ReplyError(.unknownStatement, message), stream, lease)
         }
-        let unreported = statement.kind.facts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
-        guard !unreported.isEmpty else { return reloadDefaults(statement, end, stream, lease) }
-        lease.connection.read(variables: unreported) { if lease.isActive { reloadDefaults(statement, end, stream, lease) } }
+        let unreported = statement.classification.sessionFacts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
+        guard !unreported.isEmpty else { return reloadDefaultsAndConclude(statement, end, stream, lease) }
+        lease.connection.read(variables: unreported) { if lease.isActive { reloadDefaultsAndConclude(statement, end, stream, lease) } }
     }
 
-    private func reloadDefaults(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+    private func reloadDefaultsAndConclude(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         // A SET GLOBAL may have taken effect even if a later statement of the request failed.
-        guard statement.kind.classes.contains(.serverAdministration) else { return conclude(statement, end, stream, lease) }
-        environment.ask({ $0.reloadDefaults($1) }, done: { _ in if lease.isActive { conclude(statement, end, stream, lease) } })
+        guard statement.classification.classes.contains(.serverAdministration) else { return awaitQuorumAndReply(statement, end, stream, lease) }
+        environment.callDelegate({ $0.reloadDefaults($1) }, done: { _ in if lease.isActive { awaitQuorumAndReply(statement, end, stream, lease) } })
     }
 
-    private func conclude(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+    private func awaitQuorumAndReply(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         switch end {
-        case .failure(let error): failed(statement, error, stream, lease)
+        case .failure(let error): handleDatabaseError(statement, error, stream, lease)
         case .success(let result):
-            guard let gtid = stream.gtid else { return succeeded(statement, result, stream, lease) }
+            guard let gtid = stream.gtid else { return handleSuccess(statement, result, stream, lease) }
             lease.awaitQuorum(Position(gtid)) { error in
-                if let error { fail(statement, error, stream, lease) } else { succeeded(statement, result, stream, lease) }
+                if let error { failAfterExecution(statement, error, stream, lease) } else { handleSuccess(statement, result, stream, lease) }
             }
         }
     }
 
     /// Answers with the node's own error although the statement ran.
-    private func fail(_ statement: LocalStatement, _ error: ReplyError, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        stream.fail(error)
+    private func failAfterExecution(_ statement: LocalStatement, _ error: ReplyError, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        stream.sendError(error)
         recordEffects(of: statement, on: lease.connection)
-        connections.settle()
-        statement.done(.failed(nil))
+        connections.pinOrReleaseConnection()
+        statement.onOutcome(.failed(nil))
     }
 
-    private func succeeded(_ statement: LocalStatement, _ result: ResultEnd, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        let (connection, facts) = (lease.connection, statement.kind.facts)
-        stream.close(result)
+    private func handleSuccess(_ statement: LocalStatement, _ result: ResultEnd, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        let (connection, facts) = (lease.connection, statement.classification.sessionFacts)
+        stream.sendFinalEnd(result)
         // Writing the reply may have detected a disconnected client, which ends the lease.
         guard lease.isActive else { return }
-        if result.warnings > 0 { connection.hasDiagnostics = true }
-        executor.sharedReads.learn(from: statement, stream, result)
+        if result.warningCount > 0 { connection.hasDiagnostics = true }
+        executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         if stream.insertID != 0 {
-            (scope.local.lastInsertID, connection.insertID, connection.insertIDOwner) = (stream.insertID, stream.insertID, scope.identity.number)
+            (scope.localState.lastInsertID, connection.insertID, connection.insertIDOwner) = (stream.insertID, stream.insertID, scope.identity.clientNumber)
         }
         recordEffects(of: statement, on: connection)
-        if scope.local.succeeded(statement.kind, changedSession: stream.changedSession) { connection.isTainted = true }
-        if facts.contains(.opensForWriting) { connections.makeReadOnlyOnSlave(connection) }
+        if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.needsReset = true }
+        if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
         // ROW_COUNT() after a write is rare, so the connection is retained for it only while less than half of the pool is in use.
         let mayBeAsked =
-            result.warnings > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
-            || statement.kind.isWrite && environment.pool.inUse < environment.pool.limits.connectionsMax / 2
-        connections.settle(retainingDiagnostics: mayBeAsked)
-        statement.done(.succeeded())
+            result.warningCount > 0 || !facts.isDisjoint(with: [.readsDiagnostics, .countsFoundRows])
+            || statement.classification.isWrite && environment.pool.inUseCount < environment.pool.limits.connectionsMax / 2
+        connections.pinOrReleaseConnection(retainingDiagnostics: mayBeAsked)
+        statement.onOutcome(.succeeded())
     }
 
-    private func failed(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        if isRefusalOfRole(error) { return refusedForRole(statement, stream, lease) }
-        environment.common.noteError(error)
+    private func handleDatabaseError(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        if isReadOnlyError(error) { return handleReadOnlyError(statement, stream, lease) }
+        environment.sharedState.recordIfTableDamage(error)
         if error.lostConnection { return connectionLost(statement, error, stream, lease) }
-        stream.fail(error.number == Self.unknownTable ? statement.unknownTableError ?? error.reply : error.reply)
+        stream.sendError(error.number == Self.unknownTableErrorNumber ? statement.unknownTableError ?? error.reply : error.reply)
         guard lease.isActive else { return }
-        let (pins, database) = (scope.local.pins, scope.local.database)
+        let (pins, database) = (scope.localState.pins, scope.localState.database)
         lease.connection.hasDiagnostics = true
         recordEffects(of: statement, on: lease.connection)
         // The server does not report what a write committed before it failed.
-        if statement.kind.isWrite { lease.connection.isTainted = true }
-        scope.local.failed(statement.kind, errorNumber: error.number, pinsBefore: pins)
-        connections.settle(retainingDiagnostics: true)
+        if statement.classification.isWrite { lease.connection.needsReset = true }
+        scope.localState.recordFailure(statement.classification, errorNumber: error.number, pinsBefore: pins)
+        connections.pinOrReleaseConnection(retainingDiagnostics: true)
         // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
-        if connections.pinned == nil, statement.statement.onlyChangesDatabase { scope.local.database = database }
-        statement.done(.failed(nil))
+        if connections.pinnedConnection == nil, statement.statement.onlyChangesDatabase { scope.localState.database = database }
+        statement.onOutcome(.failed(nil))
     }
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        let pins = scope.local.pins
-        connections.lose(lease.connection)
-        if statement.mayRetry, pins.isEmpty, !stream.hasWritten, environment.mayRepeat(statement.kind, after: error) {
+        let pins = scope.localState.pins
+        connections.discardWithSessionState(lease.connection)
+        if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
             var again = statement
             again.mayRetry = false
             return executor.run(again)
         }
-        let isRolledBack = pins == .transaction && !statement.kind.mayEndInCommit
+        let isRolledBack = pins == .transaction && !statement.classification.mayCommitTransaction
         // A KILL that ended its own connection did so on purpose, so it gets the server's error.
-        stream.fail(statement.kind.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
-        statement.done(.failed(.node(.connectionLost)))
+        stream.sendError(statement.classification.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
+        statement.onOutcome(.failed(.node(.connectionLost)))
     }
 
     /// Whether the server refused a write because this node is a slave, or was one when the connection was set up.
-    private func isRefusalOfRole(_ error: DatabaseError) -> Bool {
+    private func isReadOnlyError(_ error: DatabaseError) -> Bool {
         switch error.number {
         // ER_OPTION_PREVENTS_STATEMENT, which other options raise too, and ER_READ_ONLY_MODE.
-        case 1290: error.text.contains("--read-only")
+        case 1290: error.messageText.contains("--read-only")
         case 1836: true
         // ER_CANT_EXECUTE_IN_READ_ONLY_TRANSACTION, unless the client itself may have asked for READ ONLY.
-        case 1792: !scope.local.inTransaction && (environment.role == .slave || connections.pinned == nil)
+        case 1792: !scope.localState.inTransaction && (environment.role == .slave || connections.pinnedConnection == nil)
         default: false
         }
     }
 
-    private func refusedForRole(_ statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
+    private func handleReadOnlyError(_ statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
         // Part of a multi-statement request or a procedure may have taken effect.
-        let isSingle = statement.kind.statementCount == 1 && !statement.kind.facts.contains(.callsRoutine) && stream.gtid == nil
-        let mayBeRerouted = statement.mayBeRerouted && isSingle && !scope.local.inTransaction && !stream.hasWritten
+        let isSingle = statement.classification.statementCount == 1 && !statement.classification.sessionFacts.contains(.callsRoutine) && stream.gtid == nil
+        let mayBeRerouted = statement.mayBeRerouted && isSingle && !scope.localState.inTransaction && !stream.hasSentToClient
         recordEffects(of: statement, on: lease.connection)
-        connections.settle()
+        connections.pinOrReleaseConnection()
         // The server's own message names options that a client cannot know of.
         let advice = "nothing of it was done: send it to the master at \(environment.node.masterDescription)"
         let error =
             environment.role == .master
             ? ReplyError(.notReady, "the master is being changed, and nothing of this was done; try again shortly")
             : ReplyError(.notMaster, "this changes data, possibly through a function, and a slave is read-only; \(advice)")
-        if mayBeRerouted { return statement.done(.rejected(error)) }
-        stream.fail(error)
-        statement.done(.failed(error.code))
+        if mayBeRerouted { return statement.onOutcome(.rejected(error)) }
+        stream.sendError(error)
+        statement.onOutcome(.failed(error.code))
     }
 
     private func recordEffects(of statement: LocalStatement, on connection: MariaDBConnection) {
-        let classes = statement.kind.classes
+        let classes = statement.classification.classes
         // A failed insert, or one inside a routine, may leave an insert ID that no reply reported.
-        if !statement.kind.isPlainRead { connection.isInsertIDCertain = false }
+        if !statement.classification.isPlainRead { connection.isInsertIDCertain = false }
         // A function may have taken a lock, or left other state that the server does not report.
-        if statement.kind.facts.contains(.callsFunction) { connection.isTainted = true }
-        if classes.contains(.tableDefinition) { environment.common.views.ask() }
+        if statement.classification.sessionFacts.contains(.callsFunction) { connection.needsReset = true }
+        if classes.contains(.tableDefinition) { environment.sharedState.sessionViewFlag.requestCheck() }
         if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
-        if classes.contains(.drop), statement.kind.droppedTables == nil { environment.pool.databaseDropped() }
-        scope.local.ran(statement.kind, isDriver: scope.state.isDriver)
+        if classes.contains(.drop), statement.classification.droppedTablesRange == nil { environment.pool.databaseDropped() }
+        scope.localState.recordExecution(statement.classification, isDriver: scope.state.isDriverClient)
     }
 }
 
 extension SessionEnvironment {
     /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
     /// In any other case the read may have been killed on purpose.
-    func mayRepeat(_ kind: Classification, after error: DatabaseError) -> Bool {
-        error.number == DatabaseError.closed.number || kind.isPlainRead && (node.notReady != nil || !node.isDatabaseUp)
+    func mayRetryRead(_ kind: Classification, after error: DatabaseError) -> Bool {
+        error.number == DatabaseError.closed.number || kind.isPlainRead && (node.notReadyError != nil || !node.isDatabaseUp)
     }
 }

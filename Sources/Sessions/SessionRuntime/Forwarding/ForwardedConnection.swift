@@ -7,7 +7,7 @@ import TLS
 /// Receives the master's replies on a forwarded connection.
 protocol ForwardedConnectionOwner: AnyObject {
     /// Receives the first reply, which is a line of text so that a node of another version can explain its refusal.
-    func greeted(_ line: [UInt8])
+    func receivedGreetingReply(_ line: [UInt8])
     func received(_ part: ForwardedReply)
     /// - Parameter isMalformed: whether the peer sent something that is not a reply.
     func connectionEnded(isMalformed: Bool)
@@ -20,8 +20,8 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     private let channel: Channel
     /// Nil once the connection is closed.
     private var owner: (any ForwardedConnectionOwner)?
-    private var packets = PacketReader(payloadBytesMax: ForwardedReply.bytesMax)
-    private var greeting: [UInt8]? = []
+    private var packetReader = PacketReader(payloadBytesMax: ForwardedReply.partBytesMax)
+    private var partialGreetingLine: [UInt8]? = []
     var onSendBufferDrained: (() -> Void)?
 
     /// Takes ownership of the descriptor.
@@ -29,14 +29,14 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
         _ loop: EventLoop, _ descriptor: Int32, _ encryption: Encryption, to address: String, _ owner: any ForwardedConnectionOwner
     ) throws(SystemError) {
         self.owner = owner
-        channel = Channel(loop, try DescriptorReserve.leave(descriptor))
+        channel = Channel(loop, try DescriptorReserve.requireUnreserved(descriptor))
         try channel.start(self)
-        encryption.secure(channel, to: address)
+        encryption.startTLS(channel, to: address)
     }
 
     func write(_ request: [UInt8]) { channel.write(request) }
-    func send(file bytes: [UInt8]) { write(ClientRequest.filePart(bytes).forwarded) }
-    var isFull: Bool { channel.isFull }
+    func send(file bytes: [UInt8]) { write(ClientRequest.filePart(bytes).forwardingBytes) }
+    var isSendBufferFull: Bool { channel.isOutputFull }
     func pauseReading() { channel.pauseReading() }
     func resumeReading() { channel.resumeReading() }
 
@@ -47,42 +47,42 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
     }
 
     func received(_ bytes: UnsafeRawBufferPointer) {
-        packets.append(takeGreeting(bytes))
+        packetReader.append(consumeGreeting(bytes))
         do throws(PacketError) {
-            while channel.isOpen, let part = try packets.next({ payload, _ in take(payload) }) {
-                if !part { return malformed() }
+            while channel.isOpen, let part = try packetReader.next({ payload, _ in deliverReplyPart(payload) }) {
+                if !part { return reportMalformedReply() }
             }
         } catch {
-            malformed()
+            reportMalformedReply()
         }
     }
 
-    private func take(_ payload: UnsafeRawBufferPointer) -> Bool {
+    private func deliverReplyPart(_ payload: UnsafeRawBufferPointer) -> Bool {
         guard let part = ForwardedReply(payload) else { return false }
         owner?.received(part)
         return true
     }
 
-    private func malformed() {
+    private func reportMalformedReply() {
         guard channel.isOpen else { return }
         owner?.connectionEnded(isMalformed: true)
     }
 
     /// Consumes the greeting line, and returns the bytes that follow it.
-    private func takeGreeting(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
-        guard var line = greeting else { return bytes }
+    private func consumeGreeting(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+        guard var line = partialGreetingLine else { return bytes }
         let end = bytes.firstIndex(of: UInt8(ascii: "\n"))
         line.append(contentsOf: bytes[..<(end ?? bytes.count)])
         guard line.count <= Self.greetingBytesMax else {
-            malformed()
+            reportMalformedReply()
             return UnsafeRawBufferPointer(start: nil, count: 0)
         }
-        greeting = end == nil ? line : nil
-        if end != nil { owner?.greeted(line) }
+        partialGreetingLine = end == nil ? line : nil
+        if end != nil { owner?.receivedGreetingReply(line) }
         return UnsafeRawBufferPointer(rebasing: bytes[(end.map { $0 + 1 } ?? bytes.count)...])
     }
 
-    func drained() {
+    func outputDrained() {
         let heard = onSendBufferDrained
         onSendBufferDrained = nil
         heard?()
@@ -90,8 +90,8 @@ final class ForwardedConnection: ChannelHandler, FileReceiver {
 
     func inputEnded() { owner?.connectionEnded(isMalformed: false) }
 
-    func ended(_ end: ChannelEnd) {
-        drained()
-        if end != .closedHere { owner?.connectionEnded(isMalformed: false) }
+    func channelClosed(_ end: ChannelCloseReason) {
+        outputDrained()
+        if end != .closedLocally { owner?.connectionEnded(isMalformed: false) }
     }
 }

@@ -8,16 +8,16 @@ import StatementGate
 /// On the master: encodes the replies of a forwarded session and sends them to the slave.
 final class ForwardedReplies: ReplySink {
     private let channel: Channel
-    private var sequence: UInt8 = 0
+    private var packetSequenceNumber: UInt8 = 0
 
     init(_ channel: Channel) { self.channel = channel }
 
-    var isFull: Bool { channel.isFull }
-    var isOver: Bool { !channel.acceptsWrites }
-    var writtenBytes: UInt64 { channel.writtenTotal }
+    var isFull: Bool { channel.isOutputFull }
+    var isClientGone: Bool { !channel.acceptsWrites }
+    var writtenBytes: UInt64 { channel.totalBytesWritten }
 
     private func send(_ kind: ForwardedReply.Kind, _ payload: UnsafeRawBufferPointer) {
-        channel.write { PacketWriter.frame(lead: kind.rawValue, payload, sequence: &sequence, into: &$0) }
+        channel.write { PacketWriter.frame(lead: kind.rawValue, payload, sequence: &packetSequenceNumber, into: &$0) }
     }
 
     private func send(_ kind: ForwardedReply.Kind, _ payload: [UInt8]) { payload.withUnsafeBytes { send(kind, $0) } }
@@ -28,25 +28,25 @@ final class ForwardedReplies: ReplySink {
 
     func row(_ row: borrowing ResultRow) { send(.row, row.payload) }
 
-    func piece(_ piece: PayloadChunk) { send(.rowPiece, piece.forwarded) }
+    func piece(_ piece: PayloadChunk) { send(.rowPiece, piece.forwardingBytes) }
 
-    func prepared(_ statement: PreparedStatement) { send(.prepared, statement.forwarded) }
+    func prepared(_ statement: PreparedStatement) { send(.prepared, statement.forwardingBytes) }
 
     func wantsFile(_ name: [UInt8]) { send(.wantsFile, name) }
 
     func progress(_ report: [UInt8]) { send(.progress, report) }
 
-    func ended(_ end: ResultEnd) { send(.ended, end.forwarded) }
+    func ended(_ end: ResultEnd) { send(.ended, end.forwardingBytes) }
 
-    func failed(_ error: ReplyError) { send(.failed, error.forwarded) }
+    func failed(_ error: ReplyError) { send(.failed, error.forwardingBytes) }
 
-    func done(_ fields: [ReplyField]) { send(.done, fields.flatMap(\.forwarded)) }
+    func commandSucceeded(_ fields: [ReplyField]) { send(.done, fields.flatMap(\.forwardingBytes)) }
 
     /// Ends a reply with the state that the session now has on this node.
-    func settled(_ pins: PinReasons, mode: LexicalMode) {
+    func sendSessionState(_ pins: PinReasons, mode: LexicalMode) {
         var bytes: [UInt8] = []
         bytes.append(littleEndian: pins.rawValue)
-        bytes.append(mode.forwarded)
-        send(.settled, bytes)
+        bytes.append(mode.forwardingByte)
+        send(.sessionState, bytes)
     }
 }

@@ -7,10 +7,10 @@ import StatementGate
 ///
 /// Each part is one packet: a byte for its kind, then its payload. `sessionState` follows the last part of a reply.
 enum ForwardedReply {
-    enum Kind: UInt8 { case column = 1, lastColumn, row, rowPiece, ended, failed, done, settled, prepared, wantsFile, progress }
+    enum Kind: UInt8 { case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress }
 
     /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
-    static let bytesMax = 4 << 20
+    static let partBytesMax = 4 << 20
 
     case column(ColumnDefinition, isLast: Bool)
     case row(UnsafeRawBufferPointer)
@@ -22,7 +22,7 @@ enum ForwardedReply {
     case failed(ReplyError)
     case done([ReplyField])
     /// The state that now pins the session on the master, and its lexical mode there.
-    case settled(PinReasons, LexicalMode)
+    case sessionState(PinReasons, LexicalMode)
 
     /// Returns nil if the packet is malformed or of an unknown kind.
     init?(_ payload: UnsafeRawBufferPointer) {
@@ -43,10 +43,10 @@ enum ForwardedReply {
                 self = .failed(error)
             case .done:
                 var fields: [ReplyField] = []
-                while !reader.rest.isEmpty { fields.append(try ReplyField(&reader)) }
+                while !reader.unreadBytes.isEmpty { fields.append(try ReplyField(&reader)) }
                 self = .done(fields)
-            case .settled:
-                self = .settled(PinReasons(rawValue: try reader.integer(UInt16.self)), LexicalMode(forwarded: try reader.integer(UInt8.self)))
+            case .sessionState:
+                self = .sessionState(PinReasons(rawValue: try reader.integer(UInt16.self)), LexicalMode(forwarded: try reader.integer(UInt8.self)))
             }
         } catch {
             return nil
@@ -55,7 +55,7 @@ enum ForwardedReply {
 }
 
 extension PayloadReader {
-    fileprivate mutating func text() throws(TruncatedPayloadError) -> String { String(decoding: try lengthEncodedString(), as: UTF8.self) }
+    fileprivate mutating func lengthEncodedText() throws(TruncatedPayloadError) -> String { String(decoding: try lengthEncodedString(), as: UTF8.self) }
 }
 
 extension [UInt8] {
@@ -68,11 +68,11 @@ extension PayloadChunk {
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         let (flags, packetBytes) = (try reader.integer(UInt8.self), try reader.integer(UInt32.self))
         self.init(
-            bytes: reader.rest, packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil, isFirst: flags & Flag.first != 0,
+            bytes: reader.unreadBytes, packetBytes: flags & Flag.beginsPacket != 0 ? Int(packetBytes) : nil, isFirst: flags & Flag.first != 0,
             isLast: flags & Flag.last != 0)
     }
 
-    var forwarded: [UInt8] {
+    var forwardingBytes: [UInt8] {
         var head = [(isFirst ? Flag.first : 0) | (isLast ? Flag.last : 0) | (packetBytes == nil ? 0 : Flag.beginsPacket)]
         head.append(littleEndian: UInt32(packetBytes ?? 0))
         return head + bytes
@@ -86,13 +86,13 @@ extension PreparedStatement {
         let name = [UInt8](try reader.lengthEncodedString())
         database = name.isEmpty ? nil : name
         let count = try reader.lengthEncodedInteger()
-        while !reader.rest.isEmpty {
+        while !reader.unreadBytes.isEmpty {
             let column = try ColumnDefinition(payload: try reader.lengthEncodedString())
             if parameters.count < count { parameters.append(column) } else { columns.append(column) }
         }
     }
 
-    var forwarded: [UInt8] {
+    var forwardingBytes: [UInt8] {
         var bytes: [UInt8] = []
         bytes.append(littleEndian: warnings)
         bytes.append(lengthEncoded: database ?? [])
@@ -105,32 +105,32 @@ extension PreparedStatement {
 extension ResultEnd {
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
         self.init()
-        affected = try reader.lengthEncodedInteger()
+        affectedRows = try reader.lengthEncodedInteger()
         insertID = try reader.lengthEncodedInteger()
-        warnings = try reader.lengthEncodedInteger()
+        warningCount = try reader.lengthEncodedInteger()
         status = ServerStatus(rawValue: try reader.integer(UInt16.self))
-        more = try reader.integer(UInt8.self) != 0
-        let told = try reader.text()
+        hasMoreResults = try reader.integer(UInt8.self) != 0
+        let told = try reader.lengthEncodedText()
         position = told == "-" ? .start : GTID(told).map { Position($0) }
-        info = [UInt8](try reader.lengthEncodedString())
-        session = [UInt8](reader.rest)
+        infoMessage = [UInt8](try reader.lengthEncodedString())
+        sessionTrackingData = [UInt8](reader.unreadBytes)
     }
 
-    var forwarded: [UInt8] {
+    var forwardingBytes: [UInt8] {
         var bytes: [UInt8] = []
-        for number in [affected, insertID, warnings] { bytes.append(lengthEncoded: number) }
+        for number in [affectedRows, insertID, warningCount] { bytes.append(lengthEncoded: number) }
         bytes.append(littleEndian: (status ?? .autocommit).rawValue)
-        bytes.append(more ? 1 : 0)
+        bytes.append(hasMoreResults ? 1 : 0)
         bytes.append(text: position?.description ?? "")
-        bytes.append(lengthEncoded: info)
-        return bytes + session
+        bytes.append(lengthEncoded: infoMessage)
+        return bytes + sessionTrackingData
     }
 }
 
 extension ReplyError {
     /// Returns nil for an error code that this node does not know.
     fileprivate init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        let (number, word, state) = (try reader.integer(UInt16.self), try reader.text(), try reader.text())
+        let (number, word, state) = (try reader.integer(UInt16.self), try reader.lengthEncodedText(), try reader.lengthEncodedText())
         let message = try reader.lengthEncodedString()
         if word.isEmpty {
             self.init(number: number, state: state, message: [UInt8](message))
@@ -140,7 +140,7 @@ extension ReplyError {
         }
     }
 
-    var forwarded: [UInt8] {
+    var forwardingBytes: [UInt8] {
         var (bytes, number, word): ([UInt8], UInt16, String) = ([], 0, "")
         switch code {
         case .database(let told): number = told
@@ -148,7 +148,7 @@ extension ReplyError {
         }
         bytes.append(littleEndian: number)
         bytes.append(text: word)
-        bytes.append(text: state)
+        bytes.append(text: sqlState)
         bytes.append(lengthEncoded: message)
         return bytes
     }
@@ -158,19 +158,19 @@ extension ReplyField {
     private enum Kind { static let word: UInt8 = 0, text: UInt8 = 1, number: UInt8 = 2 }
 
     fileprivate init(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
-        let (kind, name) = (try reader.integer(UInt8.self), try reader.text())
+        let (kind, name) = (try reader.integer(UInt8.self), try reader.lengthEncodedText())
         switch kind {
-        case Kind.word: self = .word(name)
-        case Kind.text: self = .text(name, try reader.text())
+        case Kind.word: self = .bareKey(name)
+        case Kind.text: self = .text(name, try reader.lengthEncodedText())
         case Kind.number: self = .number(name, try reader.lengthEncodedInteger())
         default: throw TruncatedPayloadError()
         }
     }
 
-    var forwarded: [UInt8] {
+    var forwardingBytes: [UInt8] {
         var bytes: [UInt8] = []
         switch self {
-        case .word(let word):
+        case .bareKey(let word):
             bytes.append(Kind.word)
             bytes.append(text: word)
         case .text(let name, let value):
@@ -189,9 +189,9 @@ extension ReplyField {
 extension LexicalMode {
     fileprivate init(forwarded bits: UInt8) {
         self = .standard
-        (ansiQuotes, noBackslashEscapes, oracle) = (bits & 1 != 0, bits & 2 != 0, bits & 4 != 0)
+        (ansiQuotes, noBackslashEscapes, isOracleMode) = (bits & 1 != 0, bits & 2 != 0, bits & 4 != 0)
         charset = ClientCharset(rawValue: bits >> 3) ?? .unreadable
     }
 
-    var forwarded: UInt8 { (ansiQuotes ? 1 : 0) | (noBackslashEscapes ? 2 : 0) | (oracle ? 4 : 0) | charset.rawValue << 3 }
+    var forwardingByte: UInt8 { (ansiQuotes ? 1 : 0) | (noBackslashEscapes ? 2 : 0) | (isOracleMode ? 4 : 0) | charset.rawValue << 3 }
 }

@@ -5,25 +5,25 @@ import MySQLProtocol
 /// it and can still be sent an error.
 struct ForwardedRow {
     /// A longer row is streamed to the client. The buffered bytes all belong to the row's first packet.
-    private static let heldBytesMax = 4 << 20
+    private static let bufferedBytesMax = 4 << 20
 
-    private var held: [UInt8] = []
-    private var packetBytes = 0
-    private var isPassing = false
+    private var bufferedBytes: [UInt8] = []
+    private var firstPacketBytes = 0
+    private var isStreamingToClient = false
 
-    mutating func take(_ piece: PayloadChunk, into replies: any ReplySink) {
+    mutating func relayChunk(_ piece: PayloadChunk, into replies: any ReplySink) {
         if piece.isFirst { self = ForwardedRow() }
-        if isPassing { return replies.piece(piece) }
-        if piece.isFirst { packetBytes = piece.packetBytes ?? 0 }
-        held.append(contentsOf: piece.bytes)
+        if isStreamingToClient { return replies.piece(piece) }
+        if piece.isFirst { firstPacketBytes = piece.packetBytes ?? 0 }
+        bufferedBytes.append(contentsOf: piece.bytes)
         if piece.isLast {
-            let row = held
-            held = []
+            let row = bufferedBytes
+            bufferedBytes = []
             row.withUnsafeBytes { replies.row(ResultRow(payload: $0)) }
-        } else if held.count > Self.heldBytesMax {
-            let first = held
-            (held, isPassing) = ([], true)
-            first.withUnsafeBytes { replies.piece(PayloadChunk(bytes: $0, packetBytes: packetBytes, isFirst: true, isLast: false)) }
+        } else if bufferedBytes.count > Self.bufferedBytesMax {
+            let first = bufferedBytes
+            (bufferedBytes, isStreamingToClient) = ([], true)
+            first.withUnsafeBytes { replies.piece(PayloadChunk(bytes: $0, packetBytes: firstPacketBytes, isFirst: true, isLast: false)) }
         }
     }
 }

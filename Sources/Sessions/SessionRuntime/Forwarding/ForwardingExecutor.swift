@@ -16,10 +16,10 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private let scope: SessionScope
     private var dialer: Dialer?
     private var connection: ForwardedConnection?
-    private var address: NodeAddress?
-    private var done: ((ExecutionOutcome) -> Void)?
+    private var dialedMasterAddress: NodeAddress?
+    private var onOutcome: ((ExecutionOutcome) -> Void)?
     private var largeRow = ForwardedRow()
-    private var columns: [ColumnDefinition] = []
+    private var pendingColumns: [ColumnDefinition] = []
     private var columnCount = 0
     private var hasTextRows = true
 
@@ -28,41 +28,41 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private var environment: SessionEnvironment { scope.environment }
 
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
-        (self.done, hasTextRows) = (done, execution.statement.form.isText)
-        let client = ForwardingMachine.Client(scope.state, hasAccount: scope.identity.account != nil)
-        perform(scope.state.master.execute(execution, for: client))
+        (self.onOutcome, hasTextRows) = (done, execution.statement.form.isText)
+        let client = ForwardingMachine.ClientSettings(scope.state, hasAccount: scope.identity.account != nil)
+        perform(scope.state.forwarding.execute(execution, for: client))
     }
 
-    func request(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
-        self.done = done
-        perform(scope.state.master.request(step, hasAccount: scope.identity.account != nil))
+    func sendStatelessRequest(_ step: ForwardingStep, done: @escaping (ExecutionOutcome) -> Void) {
+        self.onOutcome = done
+        perform(scope.state.forwarding.sendStatelessRequest(step, hasAccount: scope.identity.account != nil))
     }
 
     func interrupt() -> Bool {
-        perform(scope.state.master.interrupted())
-        return done != nil
+        perform(scope.state.forwarding.interruptRequest())
+        return onOutcome != nil
     }
 
-    func resume() { connection?.resumeReading() }
+    func resumeReply() { connection?.resumeReading() }
     var fileReceiver: (any FileReceiver)? { connection }
 
     func close() {
         disconnect()
-        done = nil
+        onOutcome = nil
     }
 
     /// Gives up a connection to a node that is no longer the master.
     func masterChanged() {
         let reason = "the master is another node now"
-        guard address != environment.node.masterAddress else { return }
-        guard scope.state.master.isRequestInFlight, let waiting = connection else { return giveUp(reason: reason) }
+        guard dialedMasterAddress != environment.node.masterAddress else { return }
+        guard scope.state.forwarding.isRequestInFlight, let waiting = connection else { return abandonConnectionIfAny(reason: reason) }
         // The former master may still report the statement's result, so it gets one election timeout to do so.
         environment.loop.after(milliseconds: environment.settings.failover.electionTimeoutMs) { [weak self] in
-            if let self, connection === waiting, address != environment.node.masterAddress { giveUp(reason: reason) }
+            if let self, connection === waiting, dialedMasterAddress != environment.node.masterAddress { abandonConnectionIfAny(reason: reason) }
         }
     }
 
-    func giveUp(reason: String) { if connection != nil || dialer != nil { lose(reason) } }
+    func abandonConnectionIfAny(reason: String) { if connection != nil || dialer != nil { reportConnectionLoss(reason) } }
 
     // MARK: Actions
 
@@ -71,26 +71,26 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             switch action {
             case .connect: connect()
             case .send(let step): connection?.write(encode(step))
-            case .sendInterrupt: connection?.write(ClientRequest.interruption.forwarded)
+            case .sendInterrupt: connection?.write(ClientRequest.interruption.forwardingBytes)
             case .disconnect: disconnect()
-            case .finish(let outcome): done.take()?(outcome)
+            case .finish(let outcome): onOutcome.take()?(outcome)
             }
         }
     }
 
-    private func lose(_ reason: String) { perform(scope.state.master.connectionLost(reason: reason)) }
+    private func reportConnectionLoss(_ reason: String) { perform(scope.state.forwarding.connectionLost(reason: reason)) }
 
     private func connect() {
-        guard let master = environment.node.masterAddress else { return lose(environment.node.noMasterReason) }
-        address = master
+        guard let master = environment.node.masterAddress else { return reportConnectionLoss(environment.node.noMasterReason) }
+        dialedMasterAddress = master
         dialer = Dialer(environment.loop, for: self, host: master.host, port: master.port, timeoutMs: Self.connectTimeoutMs) { this, result in
             this.dialer = nil
             do {
                 let environment = this.environment
-                this.connection = try ForwardedConnection(environment.loop, try result.get(), environment.common.encryption, to: "\(master)", this)
-                this.perform(this.scope.state.master.connected())
+                this.connection = try ForwardedConnection(environment.loop, try result.get(), environment.sharedState.encryption, to: "\(master)", this)
+                this.perform(this.scope.state.forwarding.connected())
             } catch {
-                this.lose("\(master): \(error)")
+                this.reportConnectionLoss("\(master): \(error)")
             }
         }
     }
@@ -98,7 +98,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func disconnect() {
         dialer.take()?.cancel()
         connection.take()?.close()
-        (largeRow, columns) = (ForwardedRow(), [])
+        (largeRow, pendingColumns) = (ForwardedRow(), [])
     }
 
     private func encode(_ step: ForwardingStep) -> [UInt8] {
@@ -106,79 +106,79 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         switch step {
         case .greeting: return line(".forwarded \(environment.node.id) \(ForwardingGreeting.version)")
         case .login:
-            let secret = environment.common.encryption.secret(to: environment.node.masterAddress?.description ?? "")
-            return scope.identity.account.map { ClientRequest.logIn(ForwardedLogin($0, by: secret)).forwarded } ?? []
-        case .options(let options, let isDriver): return ClientRequest.begin(options, isDriver: isDriver).forwarded
-        case .database(let name): return ClientRequest.sql(SQLText.use(name)).forwarded
-        case .setting(let sql): return ClientRequest.sql(sql).forwarded
-        case .autocommitOff: return ClientRequest.sql(Statement.autocommitOff).forwarded
+            let secret = environment.sharedState.encryption.secret(to: environment.node.masterAddress?.description ?? "")
+            return scope.identity.account.map { ClientRequest.logIn(ForwardedLogin($0, by: secret)).forwardingBytes } ?? []
+        case .options(let options, let isDriver): return ClientRequest.begin(options, isDriver: isDriver).forwardingBytes
+        case .database(let name): return ClientRequest.sql(SQLText.useStatement(name)).forwardingBytes
+        case .setting(let sql): return ClientRequest.sql(sql).forwardingBytes
+        case .autocommitOff: return ClientRequest.sql(Statement.autocommitOffSQL).forwardingBytes
         case .consistency(let level): return line(".consistency \(level.rawValue)")
         case .transactionID(let id): return line(".id \(id)")
-        case .commitID(let id): return ClientRequest.commitID(id).forwarded
-        case .statement(let statement): return ClientRequest.statement(statement.sql, statement.form).forwarded
-        case .closeCursor(let statement): return ClientRequest.closeCursor(statement).forwarded
+        case .commitID(let id): return ClientRequest.commitID(id).forwardingBytes
+        case .statement(let statement): return ClientRequest.statement(statement.sql, statement.form).forwardingBytes
+        case .closeCursor(let statement): return ClientRequest.closeCursor(statement).forwardingBytes
         case .outcome(let id, _): return line(".outcome \(id)")
         }
     }
 
     // MARK: Replies
 
-    func greeted(_ line: [UInt8]) {
-        if let problem = ForwardingGreeting.problem(in: line, from: address?.description ?? "-", environment.node.configuration) {
-            return lose(problem)
+    func receivedGreetingReply(_ line: [UInt8]) {
+        if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
+            return reportConnectionLoss(problem)
         }
-        if let actions = scope.state.master.greeted() { perform(actions) } else { protocolViolated() }
+        if let actions = scope.state.forwarding.greetingAccepted() { perform(actions) } else { protocolViolated() }
     }
 
     func received(_ part: ForwardedReply) {
         let end: ForwardingMachine.ReplyEnd?
         switch part {
-        case .settled(let pins, let mode):
-            guard let actions = scope.state.master.settled(pins: pins, mode: mode) else { return protocolViolated() }
+        case .sessionState(let pins, let mode):
+            guard let actions = scope.state.forwarding.sessionStateReported(pins: pins, mode: mode) else { return protocolViolated() }
             return perform(actions)
         // The master closes a session that has been idle for too long.
-        case .failed(let error) where scope.state.master.isIdle: return lose("the master ended it: \(error.explanation)")
+        case .failed(let error) where scope.state.forwarding.isIdle: return reportConnectionLoss("the master ended it: \(error.codeAndMessage)")
         case .failed(let error): end = .error(error)
-        case .ended(let result): end = result.more ? nil : .result(result)
+        case .ended(let result): end = result.hasMoreResults ? nil : .result(result)
         case .done(let fields): end = .fields(fields)
         case .column, .row, .rowPiece, .prepared, .wantsFile, .progress: end = nil
         }
-        switch scope.state.master.received(end) {
+        switch scope.state.forwarding.replyPartReceived(end) {
         case .discard: break
         case .protocolViolation: protocolViolated()
         case .relay:
-            guard relay(part) else { return protocolViolated() }
+            guard relayToClient(part) else { return protocolViolated() }
             if scope.replies.isFull { connection?.pauseReading() }
         }
     }
 
-    func connectionEnded(isMalformed: Bool) { if isMalformed { protocolViolated() } else { lose("the connection to it ended") } }
+    func connectionEnded(isMalformed: Bool) { if isMalformed { protocolViolated() } else { reportConnectionLoss("the connection to it ended") } }
 
     /// Returns false for a malformed row.
-    private func relay(_ part: ForwardedReply) -> Bool {
+    private func relayToClient(_ part: ForwardedReply) -> Bool {
         let replies = scope.replies
         switch part {
         case .column(let column, let isLast):
-            columns.append(column)
+            pendingColumns.append(column)
             guard isLast else { break }
-            let all = columns
-            (columns, columnCount) = ([], all.count)
+            let all = pendingColumns
+            (pendingColumns, columnCount) = ([], all.count)
             replies.columns(all)
         case .row(let payload):
-            guard !hasTextRows || RowFields.isWhole(payload, count: columnCount) else { return false }
+            guard !hasTextRows || RowFields.hasExactFieldCount(payload, count: columnCount) else { return false }
             replies.row(ResultRow(payload: payload))
         case .rowPiece(let piece):
             // Work on a copy, because writing to the client may detect a disconnect, which resets `largeRow`.
             var row = largeRow
-            row.take(piece, into: replies)
+            row.relayChunk(piece, into: replies)
             if connection != nil { largeRow = row }
         case .prepared(let statement): replies.prepared(statement)
         case .wantsFile(let name): replies.wantsFile(name)
         case .progress(let report): replies.progress(report)
         case .ended(let end): replies.ended(end)
         case .failed(let error): replies.failed(error)
-        case .done(let fields): replies.done(fields)
-        case .settled: break
+        case .done(let fields): replies.commandSucceeded(fields)
+        case .sessionState: break
         }
         return true
     }
@@ -187,6 +187,6 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
     private func protocolViolated() {
         let reason = "the peer at \(environment.node.masterDescription) does not follow the forwarding protocol of this version"
         environment.log.warning("a session's connection to the master was dropped", ["why": reason])
-        lose(reason)
+        reportConnectionLoss(reason)
     }
 }

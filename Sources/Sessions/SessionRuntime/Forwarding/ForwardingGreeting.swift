@@ -12,19 +12,19 @@ enum ForwardingGreeting {
         guard version == Self.version else {
             return ReplyError(.badRequest, "the nodes are of different versions, so writes can't be forwarded: upgrade them all")
         }
-        guard node.role == .master else { return ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterDescription)") }
-        guard node.removed.contains(slave) else { return nil }
+        guard node.statementRole == .master else { return ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterDescription)") }
+        guard node.removedNodeIDs.contains(slave) else { return nil }
         return ReplyError(.removed, "node \(slave) was removed from the cluster; to join again it needs an empty data directory")
     }
 
     /// The reply has a prefix of the master's data directory UUID, by which the slave checks that it has reached its own cluster.
-    static func reply(_ node: NodeFacts) -> [ReplyField] { [.text("folder", String(node.uuid.prefix(8)))] }
+    static func acceptanceReply(_ node: NodeFacts) -> [ReplyField] { [.text("folder", String(node.uuid.prefix(8)))] }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.
-    static func problem(in line: [UInt8], from address: String, _ configuration: Configuration) -> String? {
+    static func rejectionReason(in line: [UInt8], from address: String, _ configuration: Configuration) -> String? {
         var reader = ReplyReader(lineBytesMax: line.count + 1)
         (line + [UInt8(ascii: "\n")]).withUnsafeBytes { reader.append($0) }
-        if case .error(let failure)? = try? reader.next(), let error = ReplyError(failure) { return "the master answered \(error.explanation)" }
+        if case .error(let failure)? = try? reader.next(), let error = ReplyError(failure) { return "the master answered \(error.codeAndMessage)" }
         guard line.starts(with: "OK".utf8) else { return "the peer at \(address) is not a node" }
         let key = "folder=".utf8
         guard configuration.isKnown, let field = line.split(separator: UInt8(ascii: " ")).first(where: { $0.starts(with: key) }) else { return nil }

@@ -8,14 +8,14 @@ package struct ClientDatabase: Sendable {
     /// The initial state of a session on that database.
     let defaults: SessionDefaults
     /// The accounts that run administration statements for which the shared client account lacks the privileges.
-    package let administrator, granting: DatabaseAccount?
+    package let administratorAccount, grantingAccount: DatabaseAccount?
 
     /// Returns the account that runs an administration statement for a client without its own account, or nil if the shared account suffices.
     /// - Parameter isOperator: whether the client could also open the database's own socket, and may therefore grant every privilege.
     func account(for office: Classification.AdminScope, isOperator: Bool) -> DatabaseAccount? {
         switch office {
-        case .server: administrator
-        case .accounts: isOperator ? administrator : granting
+        case .server: administratorAccount
+        case .accounts: isOperator ? administratorAccount : grantingAccount
         case .connections: nil
         }
     }

@@ -8,18 +8,18 @@ package import SystemIO
 
 /// The threads and event loops that serve clients.
 @LoopActor package struct ClientThreads {
-    let all: [(LoopExecutor, EventLoop)]
-    let http: (LoopExecutor, EventLoop)
+    let clientThreads: [(LoopExecutor, EventLoop)]
+    let httpThread: (LoopExecutor, EventLoop)
 
     package init(_ settings: NodeSettings) throws(SystemError) {
         var all: [(LoopExecutor, EventLoop)] = []
-        for number in 1...settings.clientLoops(cores: Int(ddb_core_count())) {
+        for number in 1...settings.clientLoopCount(cores: Int(ddb_core_count())) {
             let executor = LoopExecutor("ddbnode.clients-\(number)")
             all.append((executor, try executor.makeLoop()))
         }
-        self.all = all
+        self.clientThreads = all
         let executor = LoopExecutor("ddbnode.http")
-        http = (executor, try executor.makeLoop())
+        httpThread = (executor, try executor.makeLoop())
     }
 }
 
@@ -33,7 +33,7 @@ package actor ClientLoop {
     /// The actor runs on `executor`, which may get its event loop later.
     init(_ executor: LoopExecutor) { self.executor = executor }
 
-    func begin(_ loop: sending EventLoop, _ common: SharedClientState, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
+    func startService(_ loop: sending EventLoop, _ common: SharedClientState, _ services: NodeServices, _ node: NodeFacts, log: NodeLog) {
         service = ClientService(SessionEnvironment(loop, common, services, node, log: log, meter: meter))
     }
 

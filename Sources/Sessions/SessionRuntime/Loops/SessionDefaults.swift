@@ -8,31 +8,31 @@ import StatementGate
 /// The initial settings of clients' sessions on the local database. The gate needs them, and new connections are set up with them.
 struct SessionDefaults: Equatable {
     private(set) var sqlMode: String
-    let values: ServerVariableDefaults
-    let isKnown: Bool
+    let variableDefaults: ServerVariableDefaults
+    let isLoadedFromDatabase: Bool
     /// Whether a driver's session begins with autocommit on. Pooled connections and text protocol sessions always begin with it on.
     let autocommit: Bool
     /// The ID of the server's collation, which the handshake sends to drivers.
-    let collation: UInt8
-    let packetBytes: Int
+    let collationID: UInt8
+    let maxAllowedPacketBytes: Int
 
     init(_ found: SmallResult? = nil) {
         var variables: [String: String] = [:]
         for row in found?.rows ?? [] where row.count == 2 { variables[row[0] ?? ""] = row[1] ?? "" }
-        isKnown = found != nil
+        isLoadedFromDatabase = found != nil
         sqlMode = variables.removeValue(forKey: "sql_mode") ?? ""
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"
-        collation = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
-        packetBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
-        values = ServerVariableDefaults(variables)
+        collationID = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
+        maxAllowedPacketBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
+        variableDefaults = ServerVariableDefaults(variables)
     }
 
     /// Reads the defaults of the variables that this server has: the global value, or the session value of a session-only variable.
     ///
     /// The handshake has one byte for the collation ID. If the server's collation has a larger ID, the query returns the first collation of
     /// the same character set instead.
-    static let query: String = {
-        let names = SessionVariables.watched + SessionVariables.globalsAffectingDDL.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
+    static let defaultsQuery: String = {
+        let names = SessionVariables.namesWithQueriedDefaults + SessionVariables.globalsAffectingDDL.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
         return """
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS value \
             FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME IN (\(names.map { "'\($0)'" }.joined(separator: ","))) \
@@ -42,20 +42,20 @@ struct SessionDefaults: Equatable {
     }()
 
     /// The status flags of a new driver session.
-    var status: ServerStatus { lexicalMode.status.union(autocommit ? .autocommit : []) }
+    var statusFlags: ServerStatus { lexicalMode.statusFlags.union(autocommit ? .autocommit : []) }
 
     var lexicalMode: LexicalMode { LexicalMode(sqlMode: sqlMode) }
 
     /// Returns the new defaults, but keeps the old `sql_mode` if the new one changes how SQL is parsed. Queued statements were classified
     /// under the old mode, so it stays in effect until the database restarts.
-    func renewed(by new: SessionDefaults) -> SessionDefaults {
+    func updated(by new: SessionDefaults) -> SessionDefaults {
         var new = new
         if new.lexicalMode != lexicalMode { new.sqlMode = sqlMode }
         return new
     }
 
     /// Returns the SQL that initializes every connection, so that the server parses SQL as the gate does and reports session state changes.
-    func setup(statementMs: Int, waitTimeoutS: Int) -> String {
+    func connectionSetupSQL(statementMs: Int, waitTimeoutS: Int) -> String {
         """
         SET SESSION sql_mode='\(sqlMode)', autocommit=1, max_statement_time=\(Double(statementMs) / 1000), wait_timeout=\(waitTimeoutS), \
         session_track_schema=1, session_track_state_change=1, session_track_system_variables=\(TrackingSettings.trackedVariables)

@@ -40,17 +40,17 @@ package struct NodeServices: Sendable {
 package final class SessionEnvironment {
     package let loop: EventLoop
     package let log: NodeLog
-    package let common: SharedClientState
+    package let sharedState: SharedClientState
     package let authenticator: Authenticator
     package let admin: AdminGateway
     let pool: ConnectionPool
-    let lanes: StatementLanes
+    let sharedReadLanes: StatementLanes
     /// A connection of the node's administrator account, for queries alongside clients' statements.
-    let lookups: ControlConnection
+    let administratorConnection: ControlConnection
     let orphanedCommits: OrphanedCommits
     let meter: LoopMeter
-    var kinds = FastReadTracker()
-    var texts = ClassificationCache()
+    var fastReadTracker = FastReadTracker()
+    var classificationCache = ClassificationCache()
     private(set) var database: ClientDatabase?
     /// The account shared by clients without their own. It keeps its last value while the database has no target.
     private(set) var clientAccount: DatabaseAccount?
@@ -58,59 +58,59 @@ package final class SessionEnvironment {
     // These two are derived from the session defaults and the node's facts, and cached because every statement needs them.
     private(set) var lexicalMode = LexicalMode.standard
     private(set) var conditions = NodeConditions()
-    private let view: NodeView
+    private let nodeView: NodeView
     private let delegate: any SessionDelegate
 
     init(_ loop: EventLoop, _ common: SharedClientState, _ services: NodeServices, _ facts: NodeFacts, log: NodeLog, meter: LoopMeter = LoopMeter()) {
-        (self.loop, self.common, self.log, self.meter, delegate) = (loop, common, log, meter, services.delegate)
-        view = NodeView(loop, facts) { services.delegate.publishFacts() }
-        pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.pool, rights: common.rights)
-        lanes = StatementLanes(loop, pool)
-        pool.retired = { [weak lanes] in lanes?.retire() }
-        lookups = ControlConnection(loop)
+        (self.loop, self.sharedState, self.log, self.meter, delegate) = (loop, common, log, meter, services.delegate)
+        nodeView = NodeView(loop, facts) { services.delegate.publishFacts() }
+        pool = ConnectionPool(loop, limits: Self.poolLimits(facts.settings), budget: common.poolBudget, rights: common.privilegeGeneration)
+        sharedReadLanes = StatementLanes(loop, pool)
+        pool.onPrivilegesChanged = { [weak sharedReadLanes] in sharedReadLanes?.retire() }
+        administratorConnection = ControlConnection(loop)
         orphanedCommits = OrphanedCommits(pool)
-        authenticator = Authenticator(view, common.slots, services.logins, pool: pool, lookups: lookups, rights: common.rights)
-        admin = AdminGateway(view, services.admin, log: log)
+        authenticator = Authenticator(nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
+        admin = AdminGateway(nodeView, services.admin, log: log)
         update(facts)
     }
 
     private static func poolLimits(_ settings: NodeSettings) -> PoolLimits {
-        PoolLimits(connectionsMax: settings.pool.connectionsMax, idleMs: settings.pool.idleMs)
+        PoolLimits(connectionsMax: settings.pool.connectionsMax, idleMs: settings.pool.idleTimeoutMs)
     }
 
     // MARK: The node
 
-    package var node: NodeFacts { _read { yield view.facts } }
-    package var settings: NodeSettings { _read { yield view.facts.settings } }
+    package var node: NodeFacts { _read { yield nodeView.facts } }
+    package var settings: NodeSettings { _read { yield nodeView.facts.settings } }
     var role: Role { conditions.role }
-    var applied: AppliedPosition { common.applied }
-    var outcomes: OutcomeRegistry { common.outcomes }
+    var appliedPosition: AppliedPosition { sharedState.appliedPosition }
+    var outcomes: OutcomeRegistry { sharedState.outcomes }
     /// A commit that waits for a quorum must not be killed, because the database would then complete it without the quorum.
-    var commitsWait: Bool { applied.limit != nil }
+    var commitsWaitForQuorum: Bool { appliedPosition.quorumLimit != nil }
 
     package func update(_ facts: NodeFacts) {
         if facts.settings != settings { pool.limits = Self.poolLimits(facts.settings) }
-        view.facts = facts
-        (conditions.role, conditions.roleChanges, conditions.knowsMaster) = (facts.role, facts.roleChanges, facts.masterAddress != nil)
-        (conditions.isStopping, conditions.wasReady, conditions.holdsWrites) = (facts.isStopping, facts.wasReady, facts.holdsWrites)
-        (conditions.notReady, conditions.dataRefusal, conditions.writeRefusal) = (facts.notReady, facts.dataRefusal, facts.writeRefusal)
-        (conditions.clientWaitMs, conditions.readWaitMs) = (facts.settings.failover.clientWaitMs, facts.settings.session.readYourWritesMs)
+        nodeView.facts = facts
+        (conditions.role, conditions.roleChangeCount, conditions.knowsMaster) = (facts.statementRole, facts.roleChangeCount, facts.masterAddress != nil)
+        (conditions.isStopping, conditions.hasEverBeenReady, conditions.delaysNewWrites) = (facts.isStopping, facts.hasServedClients, facts.delaysWrites)
+        (conditions.notReadyError, conditions.dataRefusal, conditions.writeRefusal) = (facts.notReadyError, facts.dataRefusal, facts.writeRefusal)
+        (conditions.masterWaitMs, conditions.readYourWritesWaitMs) = (facts.settings.failover.clientWaitForMasterMs, facts.settings.session.readYourWritesTimeoutMs)
         conditions.servesReads = facts.servesReads
     }
 
     /// Runs `request` on the node's loop, and `done` on this one.
-    func ask<Value: Sendable>(
+    func callDelegate<Value: Sendable>(
         _ request: @escaping @LoopActor @Sendable (any SessionDelegate, @escaping NodeView.Reply<Value>) -> Void, done: @escaping (Value) -> Void
     ) {
-        view.ask({ [delegate] in request(delegate, $0) }, done: done)
+        nodeView.callOnNodeLoop({ [delegate] in request(delegate, $0) }, done: done)
     }
 
     /// Records that a client's statement committed on this node, so that any read that follows its reply sees it.
-    func committed(_ gtid: GTID) {
-        if role == .master { applied.committed(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs()) }
+    func recordCommit(_ gtid: GTID) {
+        if role == .master { appliedPosition.recordCommit(Position(gtid), term: node.appliedTerm, nowMs: EventLoop.nowMs()) }
     }
 
-    package func reportShortage(of kind: ResourceShortages.Kind) { if common.reportShortage(of: kind) { log.warning(kind.event) } }
+    package func reportShortage(of kind: ResourceShortages.Kind) { if sharedState.reportShortage(of: kind) { log.warning(kind.logMessage) } }
 
     // MARK: The database
 
@@ -119,20 +119,20 @@ package final class SessionEnvironment {
         (database, defaults) = (new, new.defaults)
         clientAccount = new.target?.account ?? clientAccount
         (lexicalMode, conditions.defaultAutocommit) = (defaults.lexicalMode, defaults.autocommit)
-        lanes.retire()
-        pool.use(new.target, administrator: new.administrator)
+        sharedReadLanes.retire()
+        pool.use(new.target, administrator: new.administratorAccount)
     }
 
     /// Stops opening connections for clients' statements.
     func closeDatabase() {
-        lanes.retire()
+        sharedReadLanes.retire()
         pool.use(nil, administrator: nil)
     }
 
-    func end() {
-        lanes.retire()
+    func shutDown() {
+        sharedReadLanes.retire()
         pool.close()
-        lookups.use(nil)
+        administratorConnection.setTarget(nil)
     }
 
     // MARK: Values for drivers
@@ -146,18 +146,18 @@ package final class SessionEnvironment {
         return version.hasPrefix("10.") ? "5.5.5-\(version)" : version
     }
 
-    package var greeting: (collation: UInt8, status: ServerStatus) { (defaults.collation, defaults.status) }
+    package var handshakeDefaults: (collation: UInt8, status: ServerStatus) { (defaults.collationID, defaults.statusFlags) }
 
     // MARK: Limits
 
     /// The largest request of a driver. The database applies its own `max_allowed_packet` if that is lower.
-    package var packetBytesMax: Int { max(settings.limits.lineBytes, defaults.packetBytes, 64 << 20) }
+    package var packetBytesMax: Int { max(settings.limits.requestBytesMax, defaults.maxAllowedPacketBytes, 64 << 20) }
     /// The largest request that a slave forwards: a driver's largest, plus room for the forwarding protocol's header.
-    var forwardedBytesMax: Int { packetBytesMax + 4096 }
+    var forwardedRequestBytesMax: Int { packetBytesMax + 4096 }
     /// The memory for the requests of all clients. One request of the largest size always fits.
-    var requestMemoryBytes: Int {
-        max(settings.limits.allRequestBytes, settings.limits.lineBytes, defaults.packetBytes > 64 << 20 ? forwardedBytesMax : 0)
+    var allRequestBytesMax: Int {
+        max(settings.limits.totalRequestBytesMax, settings.limits.requestBytesMax, defaults.maxAllowedPacketBytes > 64 << 20 ? forwardedRequestBytesMax : 0)
     }
     /// The number of further request bytes that one client may buffer now.
-    package var requestRoomBytes: Int { max(0, requestMemoryBytes - common.requestBytes) + RequestPipeline.uncountedBytes }
+    package var availableRequestBytes: Int { max(0, allRequestBytesMax - sharedState.requestBytes) + RequestPipeline.budgetExemptBytes }
 }

@@ -4,46 +4,46 @@ import Synchronization
 package final class SessionViewFlag: Sendable {
     private struct State {
         /// The number of requested checks that have not completed. The flag stays set while this is above zero.
-        var asked = 1
-        var look: (@Sendable () -> Void)?
+        var pendingCheckCount = 1
+        var onCheckRequested: (@Sendable () -> Void)?
     }
 
     private let state = Mutex(State())
     /// A lock-free copy of the result, because every statement reads it.
-    private let may = Atomic(true)
+    private let atomicMayExist = Atomic(true)
 
     package init() {}
 
-    var mayExist: Bool { may.load(ordering: .acquiring) }
+    var mayExist: Bool { atomicMayExist.load(ordering: .acquiring) }
 
     /// Requests a new check, and sets the flag until that completes.
-    func ask() {
+    func requestCheck() {
         let look = state.withLock { state in
-            state.asked += 1
-            may.store(true, ordering: .releasing)
-            return state.look
+            state.pendingCheckCount += 1
+            atomicMayExist.store(true, ordering: .releasing)
+            return state.onCheckRequested
         }
         look?()
     }
 
-    func listen(_ look: @escaping @Sendable () -> Void) { state.withLock { $0.look = look } }
+    func setCheckRequestHandler(_ look: @escaping @Sendable () -> Void) { state.withLock { $0.onCheckRequested = look } }
 
-    var asked: Int { state.withLock(\.asked) }
+    var pendingCheckCount: Int { state.withLock(\.pendingCheckCount) }
 
     /// Records the result of a check that covers `answered` requests. Returns true if more are pending.
-    func found(_ exist: Bool, answering answered: Int) -> Bool {
+    func recordCheckResult(_ exist: Bool, answering answered: Int) -> Bool {
         state.withLock { state in
-            state.asked -= min(answered, state.asked)
-            may.store(exist || state.asked > 0, ordering: .releasing)
-            return state.asked > 0
+            state.pendingCheckCount -= min(answered, state.pendingCheckCount)
+            atomicMayExist.store(exist || state.pendingCheckCount > 0, ordering: .releasing)
+            return state.pendingCheckCount > 0
         }
     }
 
     /// Discards the last result, because the server has restarted.
-    func forget() {
+    func discardResult() {
         state.withLock { state in
-            state.asked = 1
-            may.store(true, ordering: .releasing)
+            state.pendingCheckCount = 1
+            atomicMayExist.store(true, ordering: .releasing)
         }
     }
 }

@@ -8,23 +8,23 @@ package import TLS
 
 /// The state that all client loops share. It is small and thread-safe.
 package final class SharedClientState: Sendable {
-    package let applied: AppliedPosition
+    package let appliedPosition: AppliedPosition
     package let outcomes: OutcomeRegistry
-    package let pool: PoolBudget
-    package let rights = PrivilegeGeneration()
-    package let views = SessionViewFlag()
-    package let output: OutputBudget
+    package let poolBudget: PoolBudget
+    package let privilegeGeneration = PrivilegeGeneration()
+    package let sessionViewFlag = SessionViewFlag()
+    package let outputBudget: OutputBudget
     package let encryption: Encryption
     package let replicas = StockReplicas()
     package let slots: ClientSlots
     /// The total size in bytes of clients' incomplete, queued and running requests.
-    private let requests = Atomic<Int>(0)
+    private let totalRequestBytes = Atomic<Int>(0)
 
     private let shortages = Mutex(ResourceShortages())
 
-    private let metDamage = Atomic<Bool>(false)
+    private let hasSeenTableDamage = Atomic<Bool>(false)
     /// The number of connections that sessions retain only for the diagnostics of their last statement.
-    private let retained = Atomic<Int>(0)
+    private let retainedConnectionCount = Atomic<Int>(0)
     /// - Parameter loops: the number of loops that serve clients.
     package init(
         _ applied: AppliedPosition, _ encryption: Encryption = Encryption(nil, isRequired: false), connectionsMax: Int, outputBytes: Int,
@@ -32,43 +32,43 @@ package final class SharedClientState: Sendable {
     ) {
         self.encryption = encryption
         slots = ClientSlots(loops: loops)
-        self.applied = applied
+        self.appliedPosition = applied
         outcomes = OutcomeRegistry(applied)
-        pool = PoolBudget(connectionsMax: connectionsMax)
-        output = OutputBudget(bytesMax: outputBytes)
+        poolBudget = PoolBudget(connectionsMax: connectionsMax)
+        outputBudget = OutputBudget(bytesMax: outputBytes)
     }
 
     // MARK: Memory
 
-    var requestBytes: Int { requests.load(ordering: .relaxed) }
-    func count(requestBytes change: Int) { if change != 0 { requests.wrappingAdd(change, ordering: .relaxed) } }
+    var requestBytes: Int { totalRequestBytes.load(ordering: .relaxed) }
+    func adjustCount(requestBytes change: Int) { if change != 0 { totalRequestBytes.wrappingAdd(change, ordering: .relaxed) } }
 
     // MARK: Connections
 
-    func count(retainedConnections change: Int) { if change != 0 { retained.wrappingAdd(change, ordering: .relaxed) } }
+    func adjustCount(retainedConnections change: Int) { if change != 0 { retainedConnectionCount.wrappingAdd(change, ordering: .relaxed) } }
 
     /// The pool as operators see it. A retained connection counts as idle, because any session that lacks one can have it.
     package var poolUsage: (inUse: Int, idle: Int, waiting: Int) {
-        let (inUse, retained) = (pool.inUse, retained.load(ordering: .relaxed))
-        return (max(0, inUse - retained), pool.idle + min(inUse, retained), pool.waiting)
+        let (inUse, retained) = (poolBudget.inUseCount, retainedConnectionCount.load(ordering: .relaxed))
+        return (max(0, inUse - retained), poolBudget.idleCount + min(inUse, retained), poolBudget.waiterCount)
     }
 
     // MARK: Damaged tables
 
     /// Called with each error of a client's statement on this node's database.
-    func noteError(_ error: DatabaseError) { if error.isTableDamage { metDamage.store(true, ordering: .relaxed) } }
+    func recordIfTableDamage(_ error: DatabaseError) { if error.isTableDamage { hasSeenTableDamage.store(true, ordering: .relaxed) } }
 
     /// Whether a statement has failed on a damaged table since the last call.
-    package func consumeTableDamage() -> Bool { metDamage.exchange(false, ordering: .relaxed) }
+    package func consumeTableDamage() -> Bool { hasSeenTableDamage.exchange(false, ordering: .relaxed) }
 
     // MARK: Shortages
 
     /// Records a shortage. Returns true if there was no recent one of this kind.
-    func reportShortage(of kind: ResourceShortages.Kind) -> Bool { shortages.withLock { $0.met(kind, nowMs: EventLoop.nowMs()) } }
+    func reportShortage(of kind: ResourceShortages.Kind) -> Bool { shortages.withLock { $0.record(kind, nowMs: EventLoop.nowMs()) } }
 
     /// Describes the recent shortages in complete sentences. Nil if there were none.
     package var shortageMessage: String? {
-        let met = shortages.withLock { shortages in ResourceShortages.Kind.allCases.filter { shortages.isMet($0, EventLoop.nowMs()) } }
-        return met.isEmpty ? nil : met.map(\.sentence).joined(separator: " ")
+        let met = shortages.withLock { shortages in ResourceShortages.Kind.allCases.filter { shortages.isRecent($0, EventLoop.nowMs()) } }
+        return met.isEmpty ? nil : met.map(\.healthMessage).joined(separator: " ")
     }
 }

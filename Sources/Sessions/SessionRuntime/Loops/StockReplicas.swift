@@ -6,9 +6,9 @@ import Synchronization
 package final class StockReplicas: Sendable {
     private let replicas = Mutex<[UInt64: StockReplica]>([:])
 
-    func enter(_ session: UInt64, _ replica: StockReplica) { replicas.withLock { $0[session] = replica } }
-    func sent(_ position: Position, to session: UInt64) { replicas.withLock { $0[session]?.position = position } }
-    func leave(_ session: UInt64) { replicas.withLock { _ = $0.removeValue(forKey: session) } }
+    func register(_ session: UInt64, _ replica: StockReplica) { replicas.withLock { $0[session] = replica } }
+    func recordSentPosition(_ position: Position, to session: UInt64) { replicas.withLock { $0[session]?.lastSentPosition = position } }
+    func unregister(_ session: UInt64) { replicas.withLock { _ = $0.removeValue(forKey: session) } }
 
-    package var all: [StockReplica] { replicas.withLock(\.values).sorted { $0.serverID < $1.serverID } }
+    package var sortedByServerID: [StockReplica] { replicas.withLock(\.values).sorted { $0.serverID < $1.serverID } }
 }

@@ -4,22 +4,22 @@ package import Telemetry
 /// The statistics of one loop. Only that loop writes them, and other threads can read them however busy it is.
 package final class LoopMeter: Sendable {
     /// The node's own loop takes this lock and must not be delayed, so hold it only to update or copy the counters.
-    private let counts = Mutex(LoopCounters())
-    private let table = Mutex(DigestTable())
+    private let lockedCounters = Mutex(LoopCounters())
+    private let lockedDigestTable = Mutex(DigestTable())
 
     package init() {}
 
-    package var measures: LoopCounters { counts.withLock { $0 } }
-    package var digests: DigestTable { table.withLock { $0 } }
+    package var counters: LoopCounters { lockedCounters.withLock { $0 } }
+    package var digests: DigestTable { lockedDigestTable.withLock { $0 } }
 
-    func add(_ statement: MeasuredStatement, _ run: StatementRun, isSlow: Bool) {
+    func add(_ statement: MeasuredStatement, _ run: StatementMeasurement, isSlow: Bool) {
         let group = statement.group.rawValue
-        counts.withLock {
-            $0.statements[group].add(run)
-            if isSlow { $0.slow += 1 }
+        lockedCounters.withLock {
+            $0.statementsByGroup[group].add(run)
+            if isSlow { $0.slowStatementCount += 1 }
         }
-        table.withLock { $0.add(run, shape: statement.shape) { statement.text() } }
+        lockedDigestTable.withLock { $0.add(run, shape: statement.shapeHash) { statement.digestText() } }
     }
 
-    func add(delayUs: Int) { counts.withLock { $0.delays.add(microseconds: delayUs) } }
+    func add(delayUs: Int) { lockedCounters.withLock { $0.timerDelays.add(microseconds: delayUs) } }
 }

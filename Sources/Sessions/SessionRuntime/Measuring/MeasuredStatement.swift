@@ -5,38 +5,38 @@ import Telemetry
 /// The timing and classification of a client's statement, from the start of its processing until its reply.
 struct MeasuredStatement: Sendable {
     private let sql: [UInt8]
-    private let beganNs = EventLoop.now()
-    private var reading: (classes: StatementClasses, mode: LexicalMode)?
-    private(set) var shape: UInt64 = 0
-    private var isSingle = false
+    private let beganNs = EventLoop.nowNanoseconds()
+    private var classification: (classes: StatementClasses, mode: LexicalMode)?
+    private(set) var shapeHash: UInt64 = 0
+    private var isSingleStatement = false
 
     init(_ sql: [UInt8]) { self.sql = sql }
 
     mutating func setClassification(as what: Classification, in mode: LexicalMode) {
-        (reading, shape, isSingle) = ((what.classes, mode), what.shape, what.statementCount == 1)
+        (classification, shapeHash, isSingleStatement) = ((what.classes, mode), what.shapeHash, what.statementCount == 1)
     }
 
     /// Discards the classification after a syntax error, because an unbalanced quote makes values look like identifiers.
-    mutating func isMalformed() { (reading, shape) = (nil, 0) }
+    mutating func discardClassification() { (classification, shapeHash) = (nil, 0) }
 
-    var microseconds: Int { Int((EventLoop.now() - beganNs) / 1000) }
+    var elapsedMicroseconds: Int { Int((EventLoop.nowNanoseconds() - beganNs) / 1000) }
 
     /// The digest text. It is a placeholder if the gate could not distinguish the statement's values from the rest.
-    func text(readBytesMax: Int = DigestText.readBytesMax) -> String {
-        reading.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) } ?? "(not understood)"
+    func digestText(readBytesMax: Int = DigestText.readBytesMax) -> String {
+        classification.map { DigestText.of(sql, mode: $0.mode, classes: $0.classes, readBytesMax: readBytesMax) } ?? "(not understood)"
     }
 
     /// The digest text if the statement is a single SET GLOBAL, which succeeds only with the privilege for it. Statements with executable
     /// comments are excluded, because the server may skip their content.
-    var globalSetting: String? {
-        guard reading?.classes.contains(.serverAdministration) ?? false, isSingle else { return nil }
+    var setGlobalDigestText: String? {
+        guard classification?.classes.contains(.serverAdministration) ?? false, isSingleStatement else { return nil }
         guard !["/*!", "/*M!"].contains(where: { sql.contains(Array($0.utf8)) }) else { return nil }
-        let text = text()
+        let text = digestText()
         return text.uppercased().hasPrefix("SET ") && !text.uppercased().hasPrefix("SET STATEMENT") ? text : nil
     }
 
     var group: StatementGroup {
-        switch reading?.classes.highest {
+        switch classification?.classes.highest {
         case .read?, .lockingRead?: .read
         case .write?, .opaque?, .serverFiles?: .write
         case .transaction?: .transaction

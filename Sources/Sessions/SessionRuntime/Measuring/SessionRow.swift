@@ -6,58 +6,58 @@ package struct SessionRow: Sendable {
     /// The order of the cases is the sort order of the list.
     enum State: Comparable { case running, inTransaction, replica, loggingIn, idle }
 
-    package static let columns = ["session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement"]
-    static let countMax = 1000
-    private static let textBytesMax = 256
+    package static let columnNames = ["session", "user", "from", "database", "connected_ms", "state", "since_ms", "waiting_for", "statement"]
+    static let rowCountMax = 1000
+    private static let cellBytesMax = 256
 
-    let number: UInt32
+    let sessionID: UInt32
     let user: String?
-    let from: String
+    let clientAddress: String
     let database: String?
-    let connectedMs: Int
+    let connectedForMs: Int
     let state: State
-    let sinceMs: Int
-    let connection: UInt?
+    let timeInStateMs: Int
+    let databaseConnectionID: UInt?
     /// Nil if the session is idle or only the database knows what it waits for.
     let waitingFor: String?
     let statement: MeasuredStatement?
 
     /// Lists the database's busy connections: the ID, the state, and the ID of a connection that blocks it with a row lock.
-    static let question = """
+    static let busyConnectionsSQL = """
         SELECT p.ID, p.STATE, MIN(b.trx_mysql_thread_id) FROM information_schema.PROCESSLIST p \
         LEFT JOIN information_schema.INNODB_TRX t ON t.trx_mysql_thread_id = p.ID AND t.trx_state = 'LOCK WAIT' \
         LEFT JOIN information_schema.INNODB_LOCK_WAITS w ON w.requesting_trx_id = t.trx_id \
         LEFT JOIN information_schema.INNODB_TRX b ON b.trx_id = w.blocking_trx_id AND b.trx_state <> 'LOCK WAIT' \
-        WHERE p.COMMAND IN ('Query', 'Execute', 'Bulk_execute') GROUP BY p.ID, p.STATE LIMIT \(countMax)
+        WHERE p.COMMAND IN ('Query', 'Execute', 'Bulk_execute') GROUP BY p.ID, p.STATE LIMIT \(rowCountMax)
         """
 
-    private static let databaseWaitMs = 500
+    private static let databaseTimeoutMs = 500
 
     /// Calls `done` with the rows of `.sessions`, even if the database hangs.
-    static func list(_ sessions: [SessionRow], _ environment: SessionEnvironment, done: @escaping ([[String?]]) -> Void) {
-        guard sessions.contains(where: { $0.statement != nil && $0.connection != nil }) else { return done(table(sessions, [])) }
+    static func listRows(_ sessions: [SessionRow], _ environment: SessionEnvironment, done: @escaping ([[String?]]) -> Void) {
+        guard sessions.contains(where: { $0.statement != nil && $0.databaseConnectionID != nil }) else { return done(makeRows(sessions, [])) }
         var pending: [SessionRow]? = sessions
-        func finish(_ answer: [[String?]]) { if let all = pending.take() { done(table(all, answer)) } }
-        environment.loop.after(milliseconds: databaseWaitMs) { finish([]) }
-        environment.lookups.query(question) { finish((try? $0.get().rows) ?? []) }
+        func finish(_ answer: [[String?]]) { if let all = pending.take() { done(makeRows(all, answer)) } }
+        environment.loop.after(milliseconds: databaseTimeoutMs) { finish([]) }
+        environment.administratorConnection.query(busyConnectionsSQL) { finish((try? $0.get().rows) ?? []) }
     }
 
     /// Builds the rows of `.sessions`, sorted by state and then by the longest time in that state.
     /// - Parameter answer: the result of `busyConnectionsSQL`, or empty if the database did not answer.
-    static func table(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
-        let holders = Dictionary(sessions.compactMap { session in session.connection.map { ("\($0)", session.number) } }) { first, _ in first }
+    static func makeRows(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
+        let holders = Dictionary(sessions.compactMap { session in session.databaseConnectionID.map { ("\($0)", session.sessionID) } }) { first, _ in first }
         var waits: [UInt?: String] = [:]
         for row in answer where row.count == 3 {
             guard let connection = row[0].flatMap({ UInt($0) }) else { continue }
             let lock = row[2].map { "a row lock of " + (holders[$0].map { "session \($0)" } ?? "database connection \($0)") }
             waits[connection] = lock ?? row[1].map { $0.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \($0)" }
         }
-        let told = sessions.sorted { ($0.state, $1.sinceMs) < ($1.state, $0.sinceMs) }.prefix(countMax).map { $0.row(waits[$0.connection]) }
-        guard sessions.count > countMax else { return told }
-        return told + [Array(repeating: nil, count: columns.count - 1) + ["(and \(sessions.count - countMax) more)"]]
+        let told = sessions.sorted { ($0.state, $1.timeInStateMs) < ($1.state, $0.timeInStateMs) }.prefix(rowCountMax).map { $0.makeCells(waits[$0.databaseConnectionID]) }
+        guard sessions.count > rowCountMax else { return told }
+        return told + [Array(repeating: nil, count: columnNames.count - 1) + ["(and \(sessions.count - rowCountMax) more)"]]
     }
 
-    private func row(_ inDatabase: String?) -> [String?] {
+    private func makeCells(_ inDatabase: String?) -> [String?] {
         let word =
             switch state {
             case .running: "running"
@@ -68,8 +68,8 @@ package struct SessionRow: Sendable {
             }
         let wait = waitingFor ?? statement.map { _ in inDatabase ?? "the database" }
         let texts: [String?] = [
-            "\(number)", user, from, database, "\(connectedMs)", word, "\(sinceMs)", wait, statement?.text(readBytesMax: 2 * Self.textBytesMax),
+            "\(sessionID)", user, clientAddress, database, "\(connectedForMs)", word, "\(timeInStateMs)", wait, statement?.digestText(readBytesMax: 2 * Self.cellBytesMax),
         ]
-        return texts.map { $0.map { String(decoding: $0.utf8.prefix(Self.textBytesMax), as: UTF8.self) } }
+        return texts.map { $0.map { String(decoding: $0.utf8.prefix(Self.cellBytesMax), as: UTF8.self) } }
     }
 }

@@ -10,39 +10,39 @@ struct OutcomeCache {
 
     private let entriesMax: Int
     /// Entry number n is at index n modulo `entriesMax`.
-    private var ring: [Entry] = []
-    private var numbers: [TransactionID: Int] = [:]
-    private var count = 0
-    private var stored = 0
+    private var ringBuffer: [Entry] = []
+    private var entryNumbersByID: [TransactionID: Int] = [:]
+    private var addedCount = 0
+    private var firstUnstoredNumber = 0
 
     init(entriesMax: Int) { self.entriesMax = entriesMax }
 
-    subscript(id: TransactionID) -> GTID? { numbers[id].map { ring[$0 % entriesMax].gtid } }
+    subscript(id: TransactionID) -> GTID? { entryNumbersByID[id].map { ringBuffer[$0 % entriesMax].gtid } }
 
-    mutating func remember(_ id: TransactionID, _ gtid: GTID) {
-        let place = count % entriesMax
-        if ring.count < entriesMax {
-            ring.append(Entry(id: id, gtid: gtid))
+    mutating func add(_ id: TransactionID, _ gtid: GTID) {
+        let place = addedCount % entriesMax
+        if ringBuffer.count < entriesMax {
+            ringBuffer.append(Entry(id: id, gtid: gtid))
         } else {
-            let old = ring[place]
-            if numbers[old.id] == count - entriesMax { numbers[old.id] = nil }
-            ring[place] = Entry(id: id, gtid: gtid)
+            let old = ringBuffer[place]
+            if entryNumbersByID[old.id] == addedCount - entriesMax { entryNumbersByID[old.id] = nil }
+            ringBuffer[place] = Entry(id: id, gtid: gtid)
         }
-        numbers[id] = count
-        count += 1
-        stored = max(stored, count - entriesMax)
+        entryNumbersByID[id] = addedCount
+        addedCount += 1
+        firstUnstoredNumber = max(firstUnstoredNumber, addedCount - entriesMax)
     }
 
     /// Returns up to `most` of the oldest unstored entries, and the value to pass to `markStored(upTo:)` once they are stored.
-    func unstored(atMost most: Int) -> (entries: [Entry], end: Int) {
-        let end = min(count, stored + most)
-        let entries = (stored..<end).compactMap { number in
-            let entry = ring[number % entriesMax]
+    func unstoredEntries(atMost most: Int) -> (entries: [Entry], end: Int) {
+        let end = min(addedCount, firstUnstoredNumber + most)
+        let entries = (firstUnstoredNumber..<end).compactMap { number in
+            let entry = ringBuffer[number % entriesMax]
             // If an ID was added more than once, only its latest entry counts.
-            return numbers[entry.id] == number ? entry : nil
+            return entryNumbersByID[entry.id] == number ? entry : nil
         }
         return (entries, end)
     }
 
-    mutating func store(upTo end: Int) { stored = max(stored, min(end, count)) }
+    mutating func markStored(upTo end: Int) { firstUnstoredNumber = max(firstUnstoredNumber, min(end, addedCount)) }
 }

@@ -5,7 +5,7 @@ import SessionMachine
 
 /// Finds the outcome of a transaction by its ID.
 struct OutcomeLookup {
-    typealias Done = (Result<TransactionOutcome, ReplyError>) -> Void
+    typealias Completion = (Result<TransactionOutcome, ReplyError>) -> Void
 
     private let environment: SessionEnvironment
 
@@ -15,33 +15,33 @@ struct OutcomeLookup {
 
     /// Calls `done` with nil if the local database does not have the ID.
     func findLocally(_ id: TransactionID, _ done: @escaping (Result<TransactionOutcome?, ReplyError>) -> Void) {
-        environment.lookups.query(OutcomeTable.find(id)) { result in
+        environment.administratorConnection.query(OutcomeTable.selectGTIDSQL(id)) { result in
             switch result {
             case .success(let found):
                 guard !found.rows.isEmpty else { return done(.success(nil)) }
-                let gtid = found.first.flatMap { GTID($0) } ?? outcomes.gtid(of: id)
-                done(.success(gtid.map(outcomes.isBeyondWatermark) ?? false ? .open : .committed(gtid)))
-            case .failure(let error) where OutcomeTable.missing.contains(error.number): done(.success(nil))
+                let gtid = found.firstField.flatMap { GTID($0) } ?? outcomes.gtid(of: id)
+                done(.success(gtid.map(outcomes.lacksQuorum) ?? false ? .open : .committed(gtid)))
+            case .failure(let error) where OutcomeTable.missingTableErrorNumbers.contains(error.number): done(.success(nil))
             case .failure(let error): done(.failure(PoolError.databaseDown(error).reply))
             }
         }
     }
 
     /// Finds the definitive outcome. This node must be the master, because only the master knows that a transaction did not commit.
-    func findOnMaster(_ id: TransactionID, _ done: @escaping Done) {
+    func findOnMaster(_ id: TransactionID, _ done: @escaping Completion) {
         if outcomes.isUndecided(id) { return done(.success(.open)) }
-        guard let session = outcomes.lostSession(of: id) else { return findInTable(id, done) }
+        guard let session = outcomes.lostConnectionID(of: id) else { return findInTable(id, done) }
         // The connection broke, and its server thread may still be committing.
-        environment.lookups.query("SELECT COUNT(*) AS n FROM information_schema.processlist WHERE id=\(session)") { result in
-            guard (try? result.get())?.first == "0" else { return done(.success(.open)) }
-            outcomes.clearLost(id)
+        environment.administratorConnection.query("SELECT COUNT(*) AS n FROM information_schema.processlist WHERE id=\(session)") { result in
+            guard (try? result.get())?.firstField == "0" else { return done(.success(.open)) }
+            outcomes.clearLostConnection(id)
             findInTable(id, done)
         }
     }
 
-    private func findInTable(_ id: TransactionID, _ done: @escaping Done) {
+    private func findInTable(_ id: TransactionID, _ done: @escaping Completion) {
         findLocally(id) { result in
-            switch (result, environment.node.notReady) {
+            switch (result, environment.node.notReadyError) {
             case (.failure(let error), let notReady): done(.failure(notReady ?? error))
             // The master is not ready yet. Transactions that its database had at startup count as committed only once a quorum has them.
             case (.success(let found), let notReady?): done(found == nil ? .failure(notReady) : .success(.open))
@@ -52,9 +52,9 @@ struct OutcomeLookup {
     }
 
     /// A newer master could have committed the transaction, so this node first confirms that it still leads.
-    private func confirmNotCommitted(_ done: @escaping Done) {
-        guard environment.commitsWait else { return done(.success(.notCommitted)) }
-        environment.ask {
+    private func confirmNotCommitted(_ done: @escaping Completion) {
+        guard environment.commitsWaitForQuorum else { return done(.success(.notCommitted)) }
+        environment.callDelegate {
             $0.confirmedPosition($1)
         } done: { (confirmed: Result<Position, ReplyError>) in
             let message = "it is not committed here, and too few nodes confirmed that this is still the master: its outcome is not known now"

@@ -6,14 +6,14 @@ import NodeCore
 /// and only if it has the transaction.
 package enum OutcomeTable {
     /// - Parameter nowMs: the time of the `ClusterUptimeClock`.
-    static func insert(_ id: TransactionID, nowMs: UInt64) -> String {
+    static func insertSQL(_ id: TransactionID, nowMs: UInt64) -> String {
         "INSERT INTO ddbnode.outcomes (id, at_ms) VALUES ('\(id)', \(nowMs))"
     }
 
-    static func find(_ id: TransactionID) -> String { "SELECT gtid FROM ddbnode.outcomes WHERE id='\(id)'" }
+    static func selectGTIDSQL(_ id: TransactionID) -> String { "SELECT gtid FROM ddbnode.outcomes WHERE id='\(id)'" }
 
     /// A transaction's GTID is unknown until it commits, so it is added to the row afterwards.
-    static func store(_ outcomes: [OutcomeCache.Entry]) -> String {
+    static func updateGTIDsSQL(_ outcomes: [OutcomeCache.Entry]) -> String {
         let cases = outcomes.map { "WHEN '\($0.id)' THEN '\($0.gtid)'" }.joined(separator: " ")
         let ids = outcomes.map { "'\($0.id)'" }.joined(separator: ",")
         return "UPDATE ddbnode.outcomes SET gtid = CASE id \(cases) END WHERE id IN (\(ids)) AND gtid IS NULL"
@@ -21,19 +21,19 @@ package enum OutcomeTable {
 
     /// Finds the latest stored time. Rows with a GTID are preferred, because a node updated them and their times can be trusted. Other rows
     /// are used only if no row has a GTID, so a wrong time in one of them cannot expire a trusted row.
-    static let latest = """
+    static let latestTimeSQL = """
         SELECT COALESCE((SELECT at_ms FROM ddbnode.outcomes FORCE INDEX (at_ms) WHERE gtid IS NOT NULL ORDER BY at_ms DESC LIMIT 1), \
         (SELECT MAX(at_ms) FROM ddbnode.outcomes)) AS latest
         """
 
     /// Deletes expired rows, and rows later than `end`, which no node can have written.
-    static func expire(before ms: UInt64, after end: UInt64, rowsMax: Int) -> String {
+    static func deleteExpiredSQL(before ms: UInt64, after end: UInt64, rowsMax: Int) -> String {
         "DELETE FROM ddbnode.outcomes WHERE at_ms < \(ms) OR at_ms > \(end) ORDER BY at_ms LIMIT \(rowsMax) RETURNING id"
     }
 
     /// ER_NO_SUCH_TABLE, ER_BAD_DB_ERROR
-    static let missing: Set<UInt32> = [1146, 1049]
+    static let missingTableErrorNumbers: Set<UInt32> = [1146, 1049]
     /// ER_DUP_ENTRY
-    static let duplicate: UInt32 = 1062
+    static let duplicateKeyErrorNumber: UInt32 = 1062
 
 }

@@ -2,12 +2,12 @@
 struct AlterTable {
     private(set) var engines: [String] = []
     private(set) var addsNondeterministicDefault = false
-    private(set) var generatesNondeterministically = false
+    private(set) var hasNondeterministicColumn = false
     /// Whether existing rows are assigned AUTO_INCREMENT values.
-    private(set) var numbers = false
+    private(set) var assignsAutoIncrement = false
     /// The name of the existing column that becomes AUTO_INCREMENT, if any.
-    private(set) var numbered: [UInt8]?
-    private(set) var movesFiles = false
+    private(set) var autoIncrementColumn: [UInt8]?
+    private(set) var movesTablespace = false
     private(set) var addsUniqueKey = false
     private(set) var addsSpatialKey = false
     private(set) var addsVersioning = false
@@ -15,56 +15,56 @@ struct AlterTable {
     private(set) var droppedKeys: [[UInt8]] = []
 
     init(_ tokens: DDLTokens, from index: Int) {
-        guard index < tokens.pieces.count else { return }
-        for item in tokens.items(in: index..<tokens.pieces.count) { note(tokens, item) }
+        guard index < tokens.elements.count else { return }
+        for item in tokens.splitAtCommas(in: index..<tokens.elements.count) { analyzeClause(tokens, item) }
     }
 
-    private mutating func note(_ tokens: DDLTokens, _ item: Range<Int>) {
+    private mutating func analyzeClause(_ tokens: DDLTokens, _ item: Range<Int>) {
         var start = item.lowerBound
         // Skip NOWAIT or WAIT n.
         if tokens.word(start) == "nowait" { start += 1 }
-        if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.pieces[start + 1].kind == .number { start += 2 }
+        if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.elements[start + 1].kind == .number { start += 2 }
         switch tokens.word(start) {
-        case "add": noteAdded(tokens, start + 1..<max(start + 1, item.upperBound))
-        case "modify", "change": noteColumn(tokens, start + 1..<max(start + 1, item.upperBound), isNew: false)
-        case "drop": noteDropped(tokens, start + 1..<max(start + 1, item.upperBound))
-        case "discard", "import": if tokens.has(["tablespace"], in: item) { movesFiles = true }
+        case "add": analyzeAdd(tokens, start + 1..<max(start + 1, item.upperBound))
+        case "modify", "change": analyzeColumn(tokens, start + 1..<max(start + 1, item.upperBound), isNew: false)
+        case "drop": analyzeDrop(tokens, start + 1..<max(start + 1, item.upperBound))
+        case "discard", "import": if tokens.hasTopLevelWord(["tablespace"], in: item) { movesTablespace = true }
         case "alter", "rename", "convert": break
         default: engines += tokens.engines(in: item)
         }
     }
 
-    private mutating func noteAdded(_ tokens: DDLTokens, _ rest: Range<Int>) {
+    private mutating func analyzeAdd(_ tokens: DDLTokens, _ rest: Range<Int>) {
         var start = rest.lowerBound
         switch tokens.word(start) {
         case "system" where tokens.word(start + 1) == "versioning": addsVersioning = true
         case "primary", "unique": addsUniqueKey = true
-        case "constraint": if tokens.has(["primary", "unique"], in: rest) { addsUniqueKey = true }
+        case "constraint": if tokens.hasTopLevelWord(["primary", "unique"], in: rest) { addsUniqueKey = true }
         case "spatial": addsSpatialKey = true
         case "index", "key", "fulltext", "foreign", "check", "partition": break
         case "period" where tokens.word(start + 1) == "for": break
         default:
             if tokens.word(start) == "column" { start += 1 }
-            if tokens.words("if", "not", "exists", at: start) { start += 3 }
-            guard tokens.isCharacter(start, "(") else { return noteColumn(tokens, start..<max(start, rest.upperBound), isNew: true) }
-            for column in tokens.items(in: start + 1..<max(start + 1, tokens.closing(start, in: rest) - 1)) {
-                noteColumn(tokens, column, isNew: true)
+            if tokens.hasWords("if", "not", "exists", at: start) { start += 3 }
+            guard tokens.isCharacter(start, "(") else { return analyzeColumn(tokens, start..<max(start, rest.upperBound), isNew: true) }
+            for column in tokens.splitAtCommas(in: start + 1..<max(start + 1, tokens.indexAfterParentheses(start, in: rest) - 1)) {
+                analyzeColumn(tokens, column, isNew: true)
             }
         }
     }
 
-    private mutating func noteColumn(_ tokens: DDLTokens, _ column: Range<Int>, isNew: Bool) {
-        if tokens.hasNondeterministicExpression(in: column) { generatesNondeterministically = true }
+    private mutating func analyzeColumn(_ tokens: DDLTokens, _ column: Range<Int>, isNew: Bool) {
+        if tokens.hasNondeterministicExpression(in: column) { hasNondeterministicColumn = true }
         if isNew, tokens.hasNondeterministicDefault(in: column) { addsNondeterministicDefault = true }
         let behindName = min(column.lowerBound + 1, column.upperBound)..<column.upperBound
-        if tokens.has(["auto_increment", "serial"], in: behindName) {
-            numbers = true
-            if !isNew, !column.isEmpty { numbered = tokens.pieces[column.lowerBound].content }
+        if tokens.hasTopLevelWord(["auto_increment", "serial"], in: behindName) {
+            assignsAutoIncrement = true
+            if !isNew, !column.isEmpty { autoIncrementColumn = tokens.elements[column.lowerBound].content }
         }
-        if tokens.has(["primary", "unique", "serial", "key"], in: behindName) { addsUniqueKey = true }
+        if tokens.hasTopLevelWord(["primary", "unique", "serial", "key"], in: behindName) { addsUniqueKey = true }
     }
 
-    private mutating func noteDropped(_ tokens: DDLTokens, _ rest: Range<Int>) {
+    private mutating func analyzeDrop(_ tokens: DDLTokens, _ rest: Range<Int>) {
         var start = rest.lowerBound
         switch tokens.word(start) {
         case "partition", "foreign", "system", "period", "check": return
@@ -73,7 +73,7 @@ struct AlterTable {
         default: break
         }
         dropsKeyOrColumn = true
-        if tokens.words("if", "exists", at: start) { start += 2 }
-        if start < rest.upperBound, tokens.word(start) != "primary" { droppedKeys.append(tokens.pieces[start].content) }
+        if tokens.hasWords("if", "exists", at: start) { start += 2 }
+        if start < rest.upperBound, tokens.word(start) != "primary" { droppedKeys.append(tokens.elements[start].content) }
     }
 }

@@ -17,13 +17,13 @@ package struct DDLKinds: OptionSet, Hashable, Sendable {
     /// Account and role statements.
     package static let accounts = DDLKinds(rawValue: 1 << 5)
     /// CALL, or dynamic SQL whose text is not known in advance. Either may contain any of the other kinds.
-    package static let hidden = DDLKinds(rawValue: 1 << 6)
+    package static let callOrDynamicSQL = DDLKinds(rawValue: 1 << 6)
 
     /// A routine, trigger or event, which stores the sql_mode that it was created under.
-    package static let stored = DDLKinds(rawValue: 1 << 7)
+    package static let storedProgram = DDLKinds(rawValue: 1 << 7)
 
     /// A stored program whose body contains CREATE TABLE … SELECT.
-    package static let storedFromQuery = DDLKinds(rawValue: 1 << 8)
+    package static let storedCreateFromQuery = DDLKinds(rawValue: 1 << 8)
 
     /// DDL that sets its own sql_mode, either to a non-literal or to a mode under which the server omits parts of the DDL from the binlog.
     package static let lossySQLMode = DDLKinds(rawValue: 1 << 9)

@@ -1,21 +1,21 @@
 /// Describes what could make a SQL text give different results when slaves re-execute it: session settings, table state or nondeterministic values.
 package struct Determinism: Sendable, Equatable {
-    package internal(set) var kinds: DDLKinds = []
+    package internal(set) var ddlKinds: DDLKinds = []
     /// The sources of nondeterminism that the text alone reveals, in order.
-    package internal(set) var obstacles: [NondeterminismReason] = []
+    package internal(set) var nondeterminismReasons: [NondeterminismReason] = []
     /// The text's own assignments to variables that affect DDL. The session's state does not show them before the text runs.
     package internal(set) var settings: [Setting] = []
     /// The table checks to run against the server before the text executes.
-    package internal(set) var looks: [TablePrecondition] = []
+    package internal(set) var tablePreconditions: [TablePrecondition] = []
     /// The offset at which ENGINE can be inserted into a CREATE TABLE that names none, or nil if there is no such offset.
     package internal(set) var engineInsertionOffset: Int?
 
     package init() {}
 
-    init(looks: [TablePrecondition]) { self.looks = looks }
+    init(looks: [TablePrecondition]) { self.tablePreconditions = looks }
 
     package struct Setting: Sendable, Hashable {
-        package enum Place: Sendable, Hashable {
+        package enum Scope: Sendable, Hashable {
             /// SET GLOBAL
             case server
             /// SET STATEMENT … FOR
@@ -30,37 +30,37 @@ package struct Determinism: Sendable, Equatable {
         package let name: String
         /// The assigned value, or nil if it is not a literal.
         package let value: String?
-        package let place: Place
+        package let scope: Scope
     }
 
     mutating func formUnion(_ other: Determinism) {
-        kinds.formUnion(other.kinds)
-        for obstacle in other.obstacles where !obstacles.contains(obstacle) { obstacles.append(obstacle) }
+        ddlKinds.formUnion(other.ddlKinds)
+        for obstacle in other.nondeterminismReasons where !nondeterminismReasons.contains(obstacle) { nondeterminismReasons.append(obstacle) }
         for setting in other.settings where !settings.contains(setting) { settings.append(setting) }
-        for look in other.looks where !looks.contains(look) { looks.append(look) }
+        for look in other.tablePreconditions where !tablePreconditions.contains(look) { tablePreconditions.append(look) }
     }
 
     /// Returns the analysis for a statement in a stored program or compound statement. Its tables cannot be checked in advance, so each check is
     /// replaced by its assumed result.
-    func unseen() -> Determinism {
+    func withoutTableChecks() -> Determinism {
         var found = self
-        for look in looks where !look.isAssumedToPass { found.found(look.otherwise) }
-        found.looks = []
+        for look in tablePreconditions where !look.isAssumedToPass { found.addReason(look.failureReason) }
+        found.tablePreconditions = []
         return found
     }
 
-    mutating func found(_ obstacle: NondeterminismReason) {
-        if !obstacles.contains(obstacle) { obstacles.append(obstacle) }
+    mutating func addReason(_ obstacle: NondeterminismReason) {
+        if !nondeterminismReasons.contains(obstacle) { nondeterminismReasons.append(obstacle) }
     }
 }
 
 /// A check of a table on the server, made before DDL on that table runs.
 package struct TablePrecondition: Sendable, Hashable {
-    package enum Question: Sendable, Hashable {
+    package enum Requirement: Sendable, Hashable {
         /// The table has no rows.
         case isEmpty
         /// The table is empty, or InnoDB stores its rows in key order, which is the same on every node.
-        case hasOrder
+        case hasStableRowOrder
         /// The table has a PRIMARY or UNIQUE key other than the listed ones.
         case hasUniqueKey(besides: [[UInt8]])
         /// The table has a UNIQUE key other than the listed ones, or has no SPATIAL key.
@@ -72,22 +72,22 @@ package struct TablePrecondition: Sendable, Hashable {
         /// The table is not system-versioned.
         case isUnversioned
         /// No foreign key refers to a table of the database. This check names only a database.
-        case hasNoReferences
+        case hasNoReferencedTables
     }
 
     /// The table's database, or nil for the session's current database.
     package let database: [UInt8]?
     package let table: [UInt8]
-    package let question: Question
+    package let requirement: Requirement
     /// An existing column that becomes AUTO_INCREMENT. Its rows without a value are numbered after the current maximum.
-    package var numbered: [UInt8]?
+    package var autoIncrementColumn: [UInt8]?
     /// The reason to report if the check fails.
-    package let otherwise: NondeterminismReason
+    package let failureReason: NondeterminismReason
 
     /// Whether the check is assumed to pass if it cannot be run.
     var isAssumedToPass: Bool {
-        switch question {
-        case .isEmpty, .hasOrder, .hasUniqueKey, .hasNoReferences: false
+        switch requirement {
+        case .isEmpty, .hasStableRowOrder, .hasUniqueKey, .hasNoReferencedTables: false
         case .hasUniqueKeyIfSpatial, .isPermanent, .hasNoCascade, .isUnversioned: true
         }
     }

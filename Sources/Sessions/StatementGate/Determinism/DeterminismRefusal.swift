@@ -16,17 +16,17 @@ func refusal(of classification: Classification, _ session: @autoclosure () -> Se
     let determinism = classification.determinism
     let isAlone = classification.statementCount == 1
     let why =
-        determinism.obstacles.first?.explanation
-        ?? determinism.settings.lazy.compactMap { explanation(for: $0, determinism.kinds, isAlone, values) }.first
-        ?? (determinism.kinds.isEmpty ? nil : explanation(for: session(), determinism, isAlone))
-        ?? (isAlone ? nil : determinism.looks.first { !$0.isAssumedToPass }?.otherwise.explanation)
+        determinism.nondeterminismReasons.first?.explanation
+        ?? determinism.settings.lazy.compactMap { explanation(for: $0, determinism.ddlKinds, isAlone, values) }.first
+        ?? (determinism.ddlKinds.isEmpty ? nil : explanation(for: session(), determinism, isAlone))
+        ?? (isAlone ? nil : determinism.tablePreconditions.first { !$0.isAssumedToPass }?.failureReason.explanation)
     return why.map { Refusal(code: .notRepeatable, message: "this would not do the same on every node: \($0)") }
 }
 
 private func explanation(for session: SessionOverrides, _ determinism: Determinism, _ isAlone: Bool) -> String? {
-    let kinds = determinism.kinds
+    let kinds = determinism.ddlKinds
     // A different default engine is harmless if the node can insert an explicit ENGINE clause into the statement.
-    let carried = isAlone && determinism.engineInsertionOffset != nil ? SessionVariables.engines : []
+    let carried = isAlone && determinism.engineInsertionOffset != nil ? SessionVariables.defaultEngineNames : []
     let shaping = session.variables.filter { !carried.contains($0) }
     if let name = shaping.first(where: { !kinds.isDisjoint(with: SessionVariables.kinds(affectedBy: $0)) }) {
         return "the other nodes re-execute it without this session's \(name); SET \(name)=DEFAULT\(advice(for: name))"
@@ -38,10 +38,10 @@ private func explanation(under modes: [String], _ kinds: DDLKinds) -> String? {
     if kinds.contains(.lossySQLMode) {
         return "under the sql_mode that it sets, the server omits parts of the DDL from the binlog; set sql_mode to '' or ANSI_QUOTES instead"
     }
-    if kinds.contains(.stored), modes.contains(LossySQLMode.affectingStoredPrograms) {
+    if kinds.contains(.storedProgram), modes.contains(LossySQLMode.affectingStoredPrograms) {
         return "the binlog omits NO_DIR_IN_CREATE from the sql_mode stored with routines, triggers and events; set sql_mode without it"
     }
-    guard !kinds.isDisjoint(with: [.createFromQuery, .storedFromQuery]), let mode = modes.first(where: LossySQLMode.affectingTables.contains) else {
+    guard !kinds.isDisjoint(with: [.createFromQuery, .storedCreateFromQuery]), let mode = modes.first(where: LossySQLMode.affectingTables.contains) else {
         return nil
     }
     return
@@ -52,8 +52,8 @@ private func explanation(under modes: [String], _ kinds: DDLKinds) -> String? {
 private func explanation(for setting: Determinism.Setting, _ kinds: DDLKinds, _ isAlone: Bool, _ values: ServerVariableDefaults) -> String? {
     let name = setting.name
     guard values.differs(name, setting.value) else { return nil }
-    let isOverruled = SessionVariables.effect(of: name) == .overruled
-    switch setting.place {
+    let isOverruled = SessionVariables.effect(of: name) == .resetByNode
+    switch setting.scope {
     case .server: return "\(name) would change on this node only; set it in the configuration of every node (database.options)"
     case .body: break
     case .session where isAlone: return nil

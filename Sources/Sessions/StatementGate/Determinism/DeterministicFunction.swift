@@ -1,14 +1,14 @@
 /// Functions that return the same value on every node that runs the statement. The binlog carries any session state that they use.
 package enum DeterministicFunction {
-    package static func isNamed(_ name: String) -> Bool {
+    package static func contains(_ name: String) -> Bool {
         // The many geometry functions are all deterministic, so they are matched by prefix.
-        names.contains(name) || name.hasPrefix("st_") || name.hasPrefix("mbr") || PureFunction.isNamed(name) && !others.contains(name)
+        additionalNames.contains(name) || name.hasPrefix("st_") || name.hasPrefix("mbr") || PureFunction.contains(name) && !nondeterministicNames.contains(name)
     }
 
-    package static func isKnownNondeterministic(_ name: String) -> Bool { others.contains(name) }
+    package static func isKnownNondeterministic(_ name: String) -> Bool { nondeterministicNames.contains(name) }
 
     /// Deterministic functions in addition to those in `PureFunction`.
-    private static let names = wordSet(
+    private static let additionalNames = wordSet(
         """
         add_months aes_decrypt aes_encrypt charset chr coercibility collation column_check column_exists column_get column_json column_list column_create column_add \
         column_delete compress concat_operator_oracle crc32c datetime decode decode_histogram decode_oracle encode extractvalue interval \
@@ -19,7 +19,7 @@ package enum DeterministicFunction {
         format_bytes multipolygon point linestring polygon varbinary nchar nvarchar time year timestamp inet6 uuid_to_bin vec_fromtext vec_totext
         """)
 
-    private static let others = wordSet(
+    private static let nondeterministicNames = wordSet(
         """
         benchmark binlog_gtid_pos connection_id current_role current_user des_decrypt des_encrypt encrypt found_rows get_lock is_free_lock \
         is_used_lock last_insert_id last_value lastval load_file master_gtid_wait master_pos_wait nextval rand random_bytes release_all_locks \

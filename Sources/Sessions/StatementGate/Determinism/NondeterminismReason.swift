@@ -1,46 +1,46 @@
 /// The reason why a statement could produce different results on different nodes.
 package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
-    case chanceInExistingRows
-    case chanceInGeneratedColumn
-    case chanceInSchedule
-    case rowOrder
-    case ignoredRows
-    case ignoringQuery
-    case directory
+    case nondeterministicDefault
+    case nondeterministicColumn
+    case nondeterministicSchedule
+    case unorderedAutoIncrement
+    case unorderedAlterIgnore
+    case createIgnoreSelect
+    case directoryClause
     case tablespaceFile
-    case outsideEngine
-    case keylessSpatial
+    case externalEngine
+    case spatialWithoutUniqueKey
     case versionedCascade
     case renamedTemporaryTable
     case localStatistics
-    case ownStatistics
+    case innoDBStatisticsWrite
     case quotedRole
     case currentRole
-    case halfReplacedDatabase
+    case replacesReferencedDatabase
 
     /// The error message: the reason, a semicolon, and what to do instead.
     package var explanation: String {
         switch self {
-        case .chanceInExistingRows:
+        case .nondeterministicDefault:
             "each node evaluates a new column's default for the existing rows, and this default is nondeterministic; add the column "
                 + "without the default, fill it with UPDATE, and set the default with ALTER TABLE … ALTER … SET DEFAULT"
-        case .chanceInGeneratedColumn:
+        case .nondeterministicColumn:
             "each node evaluates a generated column, and this expression is nondeterministic; use it as the column's DEFAULT, or compute "
                 + "it in the query"
-        case .chanceInSchedule: "each node evaluates an event's schedule, and this schedule is nondeterministic; use a literal time"
-        case .rowOrder:
+        case .nondeterministicSchedule: "each node evaluates an event's schedule, and this schedule is nondeterministic; use a literal time"
+        case .unorderedAutoIncrement:
             "no key orders the rows, so each node could number them differently; create another table with the AUTO_INCREMENT key and fill "
                 + "it with INSERT … SELECT … ORDER BY"
-        case .ignoredRows:
+        case .unorderedAlterIgnore:
             "no key orders the rows, so each node could keep a different duplicate; delete the duplicates first, and omit IGNORE"
-        case .ignoringQuery:
+        case .createIgnoreSelect:
             "the server loses rows when CREATE TABLE … IGNORE SELECT skips duplicates; create the table, then fill it with INSERT IGNORE … "
                 + "SELECT"
-        case .directory: "a directory is local to one node; omit DATA DIRECTORY and INDEX DIRECTORY"
+        case .directoryClause: "a directory is local to one node; omit DATA DIRECTORY and INDEX DIRECTORY"
         case .tablespaceFile: "a tablespace file is local to one node; copy the rows with INSERT … SELECT or a dump"
-        case .outsideEngine:
+        case .externalEngine:
             "this engine accesses data outside the database, which each node would read and write separately; use another engine"
-        case .keylessSpatial:
+        case .spatialWithoutUniqueKey:
             "slaves cannot find the rows of a table that has a SPATIAL key but no PRIMARY or UNIQUE key; add a PRIMARY KEY in the same "
                 + "statement or earlier"
         case .versionedCascade:
@@ -49,12 +49,12 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .renamedTemporaryTable:
             "other nodes would try to rename a table that exists only in this session; use ALTER TABLE … RENAME for a temporary table"
         case .localStatistics: "the statement would collect statistics on this node only; omit LOCAL or NO_WRITE_TO_BINLOG"
-        case .ownStatistics: "each node maintains these statistics itself; use ANALYZE TABLE or the table's STATS_… options"
+        case .innoDBStatisticsWrite: "each node maintains these statistics itself; use ANALYZE TABLE or the table's STATS_… options"
         case .quotedRole:
             "the server does not escape quotes and backslashes when it writes SET DEFAULT ROLE to the binlog, so other nodes cannot parse "
                 + "it; use a name without them"
         case .currentRole: "other nodes do not know this session's role; name the role"
-        case .halfReplacedDatabase:
+        case .replacesReferencedDatabase:
             "foreign keys refer to tables in this database, so the server can fail halfway without logging which tables it dropped; use "
                 + "DROP DATABASE, then CREATE DATABASE"
         }
@@ -63,24 +63,24 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
     /// Examples of the refused statements, for the manual.
     var examples: String {
         switch self {
-        case .chanceInExistingRows:
+        case .nondeterministicDefault:
             "`ALTER TABLE … ADD c … DEFAULT` of `UUID()`, `RAND()`, `NEXTVAL()`, `USER()`, `SYSDATE()`, `@@variable`, … on a table with rows"
-        case .chanceInGeneratedColumn: "a generated column such as `… AS (UUID())`"
-        case .chanceInSchedule: "`CREATE EVENT … AT NOW() + INTERVAL RAND() * 9 DAY`"
-        case .rowOrder: "`ALTER TABLE … ADD … AUTO_INCREMENT` on a table with rows and without a key that orders them"
-        case .ignoredRows: "`ALTER IGNORE TABLE` on such a table"
-        case .ignoringQuery: "`CREATE TABLE … IGNORE SELECT`"
-        case .directory: "`DATA DIRECTORY`, `INDEX DIRECTORY`"
+        case .nondeterministicColumn: "a generated column such as `… AS (UUID())`"
+        case .nondeterministicSchedule: "`CREATE EVENT … AT NOW() + INTERVAL RAND() * 9 DAY`"
+        case .unorderedAutoIncrement: "`ALTER TABLE … ADD … AUTO_INCREMENT` on a table with rows and without a key that orders them"
+        case .unorderedAlterIgnore: "`ALTER IGNORE TABLE` on such a table"
+        case .createIgnoreSelect: "`CREATE TABLE … IGNORE SELECT`"
+        case .directoryClause: "`DATA DIRECTORY`, `INDEX DIRECTORY`"
         case .tablespaceFile: "`ALTER TABLE … DISCARD TABLESPACE`, `… IMPORT TABLESPACE`"
-        case .outsideEngine: "`ENGINE=CONNECT`, `FEDERATED`, `S3`, `SPIDER`, …"
-        case .keylessSpatial: "a `SPATIAL` key in an InnoDB table without a `PRIMARY` or `UNIQUE` key"
+        case .externalEngine: "`ENGINE=CONNECT`, `FEDERATED`, `S3`, `SPIDER`, …"
+        case .spatialWithoutUniqueKey: "a `SPATIAL` key in an InnoDB table without a `PRIMARY` or `UNIQUE` key"
         case .versionedCascade: "`WITH SYSTEM VERSIONING` together with `FOREIGN KEY … ON DELETE CASCADE`, `SET NULL`, …"
         case .renamedTemporaryTable: "`RENAME TABLE` of a temporary table"
         case .localStatistics: "`ANALYZE LOCAL TABLE … PERSISTENT FOR …`"
-        case .ownStatistics: "changes to `mysql.innodb_table_stats`, `mysql.innodb_index_stats`"
+        case .innoDBStatisticsWrite: "changes to `mysql.innodb_table_stats`, `mysql.innodb_index_stats`"
         case .quotedRole: "`SET DEFAULT ROLE` with a quote or backslash in a name"
         case .currentRole: "`CREATE ROLE … WITH ADMIN CURRENT_ROLE`"
-        case .halfReplacedDatabase: "`CREATE OR REPLACE DATABASE` of a database with tables that foreign keys refer to"
+        case .replacesReferencedDatabase: "`CREATE OR REPLACE DATABASE` of a database with tables that foreign keys refer to"
         }
     }
 }

@@ -7,64 +7,64 @@ package enum SessionVariables {
         /// No stored data depends on the variable.
         case harmless
         /// The binlog records the value with each statement.
-        case carried
+        case recordedInBinlog
         /// Applier sessions use a permissive value, so they accept whatever the master accepted.
-        case tolerated
+        case permissiveOnAppliers
         /// The variable can change the result of these kinds of DDL. Such DDL is refused while the session's value differs from the server's.
-        case shapes(DDLKinds)
+        case affectsDDL(DDLKinds)
         /// The node resets the variable, because changing it can make the server lose rows.
-        case overruled
+        case resetByNode
         /// Clients cannot set the variable.
-        case closed
+        case nodeOwned
     }
 
     /// Returns nil for an unknown variable.
     package static func effect(of name: String) -> Effect? {
-        if let kinds = shaping[name] { return .shapes(kinds) }
-        if name == uniqueChecks { return .overruled }
-        if tolerated.contains(name) { return .tolerated }
-        if SystemVariable.isNodeOwned(name) { return .closed }
-        if carried.contains(name) { return .carried }
-        return harmless.contains(name) ? .harmless : nil
+        if let kinds = affectedKindsByName[name] { return .affectsDDL(kinds) }
+        if name == uniqueChecks { return .resetByNode }
+        if permissiveOnAppliers.contains(name) { return .permissiveOnAppliers }
+        if SystemVariable.isNodeOwned(name) { return .nodeOwned }
+        if recordedInBinlog.contains(name) { return .recordedInBinlog }
+        return harmlessNames.contains(name) ? .harmless : nil
     }
 
-    package static func kinds(affectedBy name: String) -> DDLKinds { shaping[name] ?? [] }
+    package static func kinds(affectedBy name: String) -> DDLKinds { affectedKindsByName[name] ?? [] }
 
     /// The variables whose server defaults the node queries.
-    package static let watched: [String] = (shaping.keys + [uniqueChecks]).sorted()
+    package static let namesWithQueriedDefaults: [String] = (affectedKindsByName.keys + [uniqueChecks]).sorted()
 
     /// With `unique_checks` and `foreign_key_checks` off, InnoDB bulk-loads an empty table by sorting rows in memory. If a statement then fails on or
     /// skips a duplicate key, InnoDB loses its rows: they are missing on the master, but present in the binlog.
     package static let uniqueChecks = "unique_checks"
 
     /// The two names of the variable that selects the engine for a CREATE TABLE without ENGINE.
-    package static let engines: Set<String> = ["default_storage_engine", "storage_engine"]
+    package static let defaultEngineNames: Set<String> = ["default_storage_engine", "storage_engine"]
 
     /// Makes a slave's applier sessions accept whatever the master accepted, and ignore DATA DIRECTORY clauses (the hex string is NO_DIR_IN_CREATE).
     /// The heap size is a multiple of 1024, because a strict `sql_mode` makes rounding an error.
-    package static let forAppliers =
+    package static let applierSetupSQL =
         "SET SESSION innodb_strict_mode=0, max_heap_table_size=4294966272, sql_mode=CONCAT_WS(0x2c, @@SESSION.sql_mode, 0x4e4f5f4449525f494e5f435245415445)"
 
-    private static let tolerated: Set<String> = ["innodb_strict_mode", "max_heap_table_size"]
+    private static let permissiveOnAppliers: Set<String> = ["innodb_strict_mode", "max_heap_table_size"]
 
-    private static let tables = DDLKinds.create.union(.alter)
+    private static let tableDDLKinds = DDLKinds.create.union(.alter)
 
-    private static let shaping: [String: DDLKinds] = [
-        "default_storage_engine": .createWithoutEngine, "storage_engine": .createWithoutEngine, "enforce_storage_engine": tables,
-        "innodb_compression_default": tables, "innodb_default_encryption_key_id": tables,
-        "innodb_ft_enable_stopword": tables, "innodb_ft_user_stopword_table": tables,
+    private static let affectedKindsByName: [String: DDLKinds] = [
+        "default_storage_engine": .createWithoutEngine, "storage_engine": .createWithoutEngine, "enforce_storage_engine": tableDDLKinds,
+        "innodb_compression_default": tableDDLKinds, "innodb_default_encryption_key_id": tableDDLKinds,
+        "innodb_ft_enable_stopword": tableDDLKinds, "innodb_ft_user_stopword_table": tableDDLKinds,
         "div_precision_increment": .alter, "default_week_format": .alter, "default_regex_flags": .alter, "block_encryption_mode": .alter,
-        "mhnsw_default_distance": tables, "mhnsw_default_m": tables,
+        "mhnsw_default_distance": tableDDLKinds, "mhnsw_default_m": tableDDLKinds,
         // `old_mode` controls the meaning of CHARACTER SET utf8 and the conversion of times to dates.
-        "old_mode": tables, "alter_algorithm": .alter, "old_alter_table": .alter, "insert_id": .alter,
+        "old_mode": tableDDLKinds, "alter_algorithm": .alter, "old_alter_table": .alter, "insert_id": .alter,
         "use_stat_tables": .analyze, "histogram_size": .analyze, "histogram_type": .analyze, "analyze_sample_percentage": .analyze,
         "analyze_max_length": .analyze, "max_session_mem_used": .analyze,
         "old_passwords": .accounts,
-    ].mapValues { $0.union(.hidden) }
+    ].mapValues { $0.union(.callOrDynamicSQL) }
 
     /// Table rows for the generated documentation.
     static var documentationRows: [(name: String, shapes: String)] {
-        shaping.keys.sorted().map { name in
+        affectedKindsByName.keys.sorted().map { name in
             var kinds = kinds(affectedBy: name)
             if kinds.contains(.createWithEngine) { kinds.remove(.createWithoutEngine) }
             let shapes = kindLabels.filter { !kinds.isDisjoint(with: $0.0) }.map(\.1)
@@ -78,7 +78,7 @@ package enum SessionVariables {
         (.accounts, "accounts and roles"),
     ]
 
-    private static let carried = wordSet(
+    private static let recordedInBinlog = wordSet(
         """
         auto_increment_increment auto_increment_offset autocommit character_set_client character_set_connection character_set_database \
         character_set_server check_constraint_checks collation_connection collation_database collation_server character_set_collations \
@@ -86,7 +86,7 @@ package enum SessionVariables {
         timestamp
         """)
 
-    private static let harmless = wordSet(
+    private static let harmlessNames = wordSet(
         """
         aria_repair_threads aria_sort_buffer_size aria_stats_method big_tables bulk_insert_buffer_size character_set_filesystem \
         character_set_results column_compression_threshold column_compression_zlib_level column_compression_zlib_strategy \

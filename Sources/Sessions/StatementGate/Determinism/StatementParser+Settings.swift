@@ -1,48 +1,48 @@
 /// Finds the settings, calls and target tables that affect how other nodes apply DDL and rows.
 extension StatementParser {
     /// Records a SET of a system variable. The value is nil if it is not a literal.
-    mutating func noteSetting(_ name: String, _ value: String?, global: Bool, isForStatement: Bool) {
-        let place: Determinism.Setting.Place = global ? .server : isForStatement ? .statement : isInBody ? .body : .session
+    mutating func recordSetting(_ name: String, _ value: String?, global: Bool, isForStatement: Bool) {
+        let place: Determinism.Setting.Scope = global ? .server : isForStatement ? .statement : isInBody ? .body : .session
         switch SessionVariables.effect(of: name) {
-        case .shapes, .overruled: break
-        case .harmless, .carried, .tolerated, .closed, nil:
+        case .affectsDDL, .resetByNode: break
+        case .harmless, .recordedInBinlog, .permissiveOnAppliers, .nodeOwned, nil:
             guard global, SessionVariables.globalsAffectingDDL.contains(name) else { return }
         }
         var found = Determinism()
-        found.settings = [Determinism.Setting(name: name, value: value, place: place)]
+        found.settings = [Determinism.Setting(name: name, value: value, scope: place)]
         result.determinism.formUnion(found)
     }
 
     /// Merges the determinism analysis of a nested, prepared or dynamic statement.
-    mutating func mergeDeterminism(_ inner: Determinism) { result.determinism.formUnion(isInBody ? inner.unseen() : inner) }
+    mutating func mergeDeterminism(_ inner: Determinism) { result.determinism.formUnion(isInBody ? inner.withoutTableChecks() : inner) }
 
     /// Detects an INSERT, REPLACE, UPDATE or DELETE on a table that each node maintains for itself. Slaves could not apply such row changes.
-    mutating func noteNodeLocalTables() throws(ClassificationError.Reason) {
+    mutating func detectNodeLocalTables() throws(ClassificationError.Reason) {
         var ahead = self
         for _ in 0..<Self.targetTokensMax {
             try ahead.advance()
-            if ahead.atEnd || ahead.token.isPunctuation("(") { return }
-            if ahead.at(.values) || ahead.at(.value) || ahead.at(.select) || ahead.at(.set) || ahead.at(.where) { return }
+            if ahead.isAtStatementEnd || ahead.token.isPunctuation("(") { return }
+            if ahead.isAt(.values) || ahead.isAt(.value) || ahead.isAt(.select) || ahead.isAt(.set) || ahead.isAt(.where) { return }
             guard ahead.token.isName else { continue }
             let name = String(decoding: ahead.lexer.decoded(ahead.token).map(lowercased), as: UTF8.self)
-            if name == "innodb_table_stats" || name == "innodb_index_stats" { result.determinism.found(.ownStatistics) }
-            if name == Self.positions { found(.breaksReplication) }
+            if name == "innodb_table_stats" || name == "innodb_index_stats" { result.determinism.addReason(.innoDBStatisticsWrite) }
+            if name == Self.replicaPositionTable { record(.breaksReplication) }
         }
     }
 
     /// The table that stores the position from which a replica resumes. Both DML and DDL on it are refused.
-    static let positions = "gtid_slave_pos"
+    static let replicaPositionTable = "gtid_slave_pos"
     private static let targetTokensMax = 64
 
-    mutating func noteAccountDeterminism(setsDefaultRole: Bool) throws(ClassificationError.Reason) {
-        repeats(.accounts)
+    mutating func analyzeAccountDeterminism(setsDefaultRole: Bool) throws(ClassificationError.Reason) {
+        recordDDLKinds(.accounts)
         var ahead = self
-        while !ahead.atEnd {
+        while !ahead.isAtStatementEnd {
             let name = ahead.token.kind == .word ? Array(ahead.lexer.text[ahead.token.range]).map(lowercased) : []
-            if name == Self.currentRole { result.determinism.found(.currentRole) }
+            if name == Self.currentRole { result.determinism.addReason(.currentRole) }
             if setsDefaultRole, ahead.token.isName || ahead.token.kind == .string || ahead.token.kind == .userVariable {
                 let content = ahead.lexer.decoded(ahead.token)
-                if content.contains(UInt8(ascii: "'")) || content.contains(UInt8(ascii: "\\")) { result.determinism.found(.quotedRole) }
+                if content.contains(UInt8(ascii: "'")) || content.contains(UInt8(ascii: "\\")) { result.determinism.addReason(.quotedRole) }
             }
             try ahead.advance()
         }

@@ -19,11 +19,11 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
 
     /// Returns nil for an unknown name.
     package init?(name: String) {
-        guard let charset = Self.names[name.lowercased()] else { return nil }
+        guard let charset = Self.charsetsByName[name.lowercased()] else { return nil }
         self = charset
     }
 
-    package static let names: [String: ClientCharset] = {
+    package static let charsetsByName: [String: ClientCharset] = {
         let lists: [(ClientCharset, String)] = [
             (.utf8, "utf8mb4 utf8mb3 utf8"),
             (
@@ -38,7 +38,7 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
     }()
 
     /// The byte above 127 that counts as whitespace, or a space if there is none.
-    package var blank: UInt8 {
+    package var extraWhitespaceByte: UInt8 {
         switch self {
         case .blankA0: 0xA0
         case .blankFF: 0xFF
@@ -50,7 +50,7 @@ package enum ClientCharset: UInt8, Hashable, Sendable, CaseIterable {
     var hasASCIITrailBytes: Bool { self == .gbk || self == .big5 || self == .sjis }
 
     /// Whether the two bytes form one character in gbk, big5 or sjis.
-    package func isPair(_ first: UInt8, _ second: UInt8) -> Bool {
+    package func isDoubleByteCharacter(_ first: UInt8, _ second: UInt8) -> Bool {
         switch self {
         case .gbk: 0x81...0xFE ~= first && (0x40...0x7E ~= second || 0x80...0xFE ~= second)
         case .big5: 0xA1...0xF9 ~= first && (0x40...0x7E ~= second || 0xA1...0xFE ~= second)

@@ -38,9 +38,9 @@ enum Keyword: String, CaseIterable {
 
 /// A lowercased word of at most 24 bytes, packed into three integers so that comparison needs no allocation.
 struct PackedWord: Hashable {
-    private var first: UInt64 = 0
-    private var second: UInt64 = 0
-    private var third: UInt64 = 0
+    private var bytes0To7: UInt64 = 0
+    private var bytes8To15: UInt64 = 0
+    private var bytes16To23: UInt64 = 0
 
     static let lengthMax = 24
 
@@ -51,17 +51,17 @@ struct PackedWord: Hashable {
         for (index, byte) in bytes.enumerated() {
             let lower = UInt64(lowercased(byte))
             switch index >> 3 {
-            case 0: first = first << 8 | lower
-            case 1: second = second << 8 | lower
-            default: third = third << 8 | lower
+            case 0: bytes0To7 = bytes0To7 << 8 | lower
+            case 1: bytes8To15 = bytes8To15 << 8 | lower
+            default: bytes16To23 = bytes16To23 << 8 | lower
             }
         }
     }
 
     /// The word's hash slot in the keyword table. Collisions are resolved by linear probing.
     @inline(__always)
-    var slot: Int {
-        let mixed = (first ^ second &* 31 ^ third &* 131) &* 0x9E37_79B9_7F4A_7C15
+    var hashSlot: Int {
+        let mixed = (bytes0To7 ^ bytes8To15 &* 31 ^ bytes16To23 &* 131) &* 0x9E37_79B9_7F4A_7C15
         return Int(truncatingIfNeeded: mixed >> 54)
     }
 }
@@ -77,7 +77,7 @@ struct KeywordTable: Sendable {
         for keyword in Keyword.allCases {
             let word = Array(keyword.rawValue.utf8).withUnsafeBytes { PackedWord($0) }
             guard let word else { preconditionFailure("no keyword is longer than \(PackedWord.lengthMax) bytes") }
-            var slot = word.slot
+            var slot = word.hashSlot
             while slots[slot] != nil { slot = (slot + 1) & 1023 }
             slots[slot] = (word, keyword)
         }
@@ -88,7 +88,7 @@ struct KeywordTable: Sendable {
     @inline(__always)
     func keyword(_ bytes: UnsafeRawBufferPointer) -> Keyword? {
         guard let word = PackedWord(bytes) else { return nil }
-        var slot = word.slot
+        var slot = word.hashSlot
         while let entry = slots[slot] {
             if entry.word == word { return entry.keyword }
             slot = (slot + 1) & 1023

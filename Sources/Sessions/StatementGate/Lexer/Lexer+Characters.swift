@@ -12,16 +12,16 @@ func isHexDigit(_ byte: UInt8) -> Bool { isDigit(byte) || (byte | 0x20) &- 0x61 
 
 /// Space, tab, line feed, vertical tab, form feed, carriage return.
 @inline(__always)
-func isBlank(_ byte: UInt8) -> Bool { byte == 0x20 || byte &- 0x09 < 5 }
+func isWhitespace(_ byte: UInt8) -> Bool { byte == 0x20 || byte &- 0x09 < 5 }
 
 @inline(__always)
-func isBlankOrControl(_ byte: UInt8) -> Bool { byte <= 0x20 || byte == 0x7F }
+func isSpaceOrControl(_ byte: UInt8) -> Bool { byte <= 0x20 || byte == 0x7F }
 
 extension Lexer {
     /// Skips the non-ASCII character at the current position of an unquoted identifier.
     mutating func readNonASCII() throws(ClassificationError.Reason) {
         switch mode.charset {
-        case .utf8: if !isValidInIdentifier(try readScalar()) { throw .strayCharacter }
+        case .utf8: if !isValidInIdentifier(try readUTF8Scalar()) { throw .strayCharacter }
         case .plain, .blankA0, .blankFF: position += 1
         case .gbk, .big5, .sjis: position += isAtDoubleByteCharacter ? 2 : 1
         case .unreadable: throw .characterSet
@@ -29,10 +29,10 @@ extension Lexer {
     }
 
     /// Whether the current byte and the next form one two-byte character.
-    var isAtDoubleByteCharacter: Bool { mode.charset.isPair(peek() ?? 0, peek(1) ?? 0) }
+    var isAtDoubleByteCharacter: Bool { mode.charset.isDoubleByteCharacter(peek() ?? 0, peek(1) ?? 0) }
 
     /// Reads the UTF-8 sequence at the current position, which must hold a byte above 127.
-    mutating func readScalar() throws(ClassificationError.Reason) -> UInt32 {
+    mutating func readUTF8Scalar() throws(ClassificationError.Reason) -> UInt32 {
         let first = peek() ?? 0
         let length = first >= 0xF0 ? 4 : first >= 0xE0 ? 3 : 2
         guard (0xC2...0xF4).contains(first), position + length <= text.count else { throw .invalidUTF8 }

@@ -39,7 +39,7 @@ extension Lexer {
         while index < token.range.upperBound {
             let byte = text[index]
             let following = index + 1 < token.range.upperBound ? text[index + 1] : 0
-            if hasASCIITrailBytes, mode.charset.isPair(byte, following) {
+            if hasASCIITrailBytes, mode.charset.isDoubleByteCharacter(byte, following) {
                 result += [byte, following]
                 index += 2
             } else if byte == 0x5C, token.kind == .string, !mode.noBackslashEscapes {

@@ -3,7 +3,7 @@ extension Lexer {
     @inline(__always)
     mutating func skipWhitespace() throws(ClassificationError.Reason) {
         while let byte = peek() {
-            if isBlank(byte) || byte == blank {
+            if isWhitespace(byte) || byte == extraWhitespaceByte {
                 position += 1
             } else if byte == 0x23 || byte == 0x2D || byte == 0x2F || byte == 0x2A {
                 guard try skipComment(byte) else { return }
@@ -17,15 +17,15 @@ extension Lexer {
     private mutating func skipComment(_ byte: UInt8) throws(ClassificationError.Reason) -> Bool {
         switch byte {
         case 0x23:
-            try skipLine()
-        case 0x2D where peeks("-", at: 1) && isBlankOrControl(peek(2) ?? 0):
-            try skipLine()
+            try skipLineComment()
+        case 0x2D where hasCharacter("-", at: 1) && isSpaceOrControl(peek(2) ?? 0):
+            try skipLineComment()
         // The server treats some non-ASCII bytes as control characters, which would make `--` start a comment.
-        case 0x2D where peeks("-", at: 1) && mode.charset != .utf8 && (peek(2) ?? 0) >= 0x80:
+        case 0x2D where hasCharacter("-", at: 1) && mode.charset != .utf8 && (peek(2) ?? 0) >= 0x80:
             throw .strayCharacter
-        case 0x2F where peeks("*", at: 1):
-            try skipLongComment()
-        case 0x2A where insideExecutableComment && peeks("/", at: 1):
+        case 0x2F where hasCharacter("*", at: 1):
+            try skipBlockComment()
+        case 0x2A where insideExecutableComment && hasCharacter("/", at: 1):
             insideExecutableComment = false
             position += 2
         default:
@@ -35,16 +35,16 @@ extension Lexer {
         return true
     }
 
-    private mutating func skipLine() throws(ClassificationError.Reason) {
-        while let byte = peek(), byte != 0x0A { try skipCommented(byte) }
+    private mutating func skipLineComment() throws(ClassificationError.Reason) {
+        while let byte = peek(), byte != 0x0A { try skipCommentByte(byte) }
     }
 
-    private mutating func skipLongComment() throws(ClassificationError.Reason) {
+    private mutating func skipBlockComment() throws(ClassificationError.Reason) {
         guard let version = VersionComment(in: text, at: position) else {
             position += 2
             return try skipToCommentEnd(nested: false)
         }
-        position = version.end
+        position = version.contentOffset
         if version.isExecuted(assuming: assumedVersion) {
             // Executable comments do not nest: the first `*/` ends both the inner and the outer one.
             insideExecutableComment = true
@@ -58,21 +58,21 @@ extension Lexer {
         while true {
             position = text.offset(from: position, of: 0x2A, 0x2F, 0)
             guard let byte = peek() else { break }
-            if byte == 0x2A, peeks("/", at: 1) {
+            if byte == 0x2A, hasCharacter("/", at: 1) {
                 position += 2
                 return
             }
-            if nested, byte == 0x2F, peeks("*", at: 1) {
+            if nested, byte == 0x2F, hasCharacter("*", at: 1) {
                 position += 2
                 try skipToCommentEnd(nested: false)
             } else {
-                try skipCommented(byte)
+                try skipCommentByte(byte)
             }
         }
         throw .unterminatedComment
     }
 
-    private mutating func skipCommented(_ byte: UInt8) throws(ClassificationError.Reason) {
+    private mutating func skipCommentByte(_ byte: UInt8) throws(ClassificationError.Reason) {
         if byte == 0 { throw .nulByte }
         position += 1
     }
@@ -84,12 +84,12 @@ struct VersionComment {
     let version: Int?
     let isMariaDBOnly: Bool
     /// The offset at which the comment's content starts.
-    let end: Int
+    let contentOffset: Int
 
     /// The oldest supported server version. A version comment up to this number is executed by every supported server.
-    static let oldestServer = 100_600
+    static let oldestServerVersion = 100_600
     /// No real server has this version or a higher one. Dumps use such versions to hide text from all servers.
-    private static let newestServer = 990_000
+    private static let neverExecutedVersion = 990_000
 
     init?(in text: UnsafeRawBufferPointer, at start: Int) {
         func byte(_ offset: Int) -> UInt8 { start + offset < text.count ? text[start + offset] : 0 }
@@ -104,7 +104,7 @@ struct VersionComment {
             digits += 1
         }
         version = digits >= 5 ? value : nil
-        end = start + head + (digits >= 5 ? digits : 0)
+        contentOffset = start + head + (digits >= 5 ? digits : 0)
     }
 
     /// Whether the version belongs to MySQL 5.7 or later. MariaDB skips such comments.
@@ -114,14 +114,14 @@ struct VersionComment {
     }
 
     /// Whether some supported server may skip the comment.
-    var isAmbiguous: Bool {
+    var isVersionDependent: Bool {
         guard let version else { return false }
-        return version > Self.oldestServer && version < Self.newestServer || isMySQLOnly
+        return version > Self.oldestServerVersion && version < Self.neverExecutedVersion || isMySQLOnly
     }
 
     func isExecuted(assuming server: Int?) -> Bool {
         guard let version else { return true }
-        guard version < Self.newestServer else { return false }
+        guard version < Self.neverExecutedVersion else { return false }
         guard let server else { return true }
         return version <= server && !isMySQLOnly
     }

@@ -3,9 +3,9 @@
 /// The struct is small, so the parser copies it to look ahead.
 struct Lexer {
     let text: UnsafeRawBufferPointer
-    var mode: LexicalMode { didSet { readCharset() } }
+    var mode: LexicalMode { didSet { cacheCharsetProperties() } }
     /// The character set's non-ASCII whitespace byte, or a space if it has none.
-    private(set) var blank: UInt8 = 0x20
+    private(set) var extraWhitespaceByte: UInt8 = 0x20
     /// Whether the second byte of a character can be ASCII punctuation.
     private(set) var hasASCIITrailBytes = false
     /// The server version assumed for version comments. If nil, all of them are executed.
@@ -15,25 +15,25 @@ struct Lexer {
     var insideExecutableComment = false
     var hasPassedComment = false
     /// Set after a dot: a word that follows immediately is an identifier, even if it spells a keyword.
-    private var nameFollows = false
+    private var isNextWordIdentifier = false
     /// Set if the last token was a word directly followed by a dot, so that `t.5` is a qualified name.
-    private var wordBeforeDot = false
+    private var isDotAfterWord = false
 
     init(_ text: UnsafeRawBufferPointer, mode: LexicalMode, assumedVersion: Int?) {
         self.text = text
         self.mode = mode
         self.assumedVersion = assumedVersion
-        readCharset()
+        cacheCharsetProperties()
     }
 
-    private mutating func readCharset() {
-        blank = mode.charset.blank
+    private mutating func cacheCharsetProperties() {
+        extraWhitespaceByte = mode.charset.extraWhitespaceByte
         hasASCIITrailBytes = mode.charset.hasASCIITrailBytes
     }
 
     /// Whether the byte can be part of an unquoted identifier.
     @inline(__always)
-    func isWord(_ byte: UInt8) -> Bool { isWordByte(byte) && byte != blank }
+    func isIdentifierByte(_ byte: UInt8) -> Bool { isWordByte(byte) && byte != extraWhitespaceByte }
 
     /// Returns the byte at an offset from the current position, or nil past the end.
     @inline(__always)
@@ -43,25 +43,25 @@ struct Lexer {
     }
 
     @inline(__always)
-    func peeks(_ wanted: Unicode.Scalar, at offset: Int = 0) -> Bool {
+    func hasCharacter(_ wanted: Unicode.Scalar, at offset: Int = 0) -> Bool {
         peek(offset) == UInt8(truncatingIfNeeded: wanted.value)
     }
 
     mutating func next() throws(ClassificationError.Reason) -> Token {
         let start = position
-        if !nameFollows { try skipWhitespace() }
+        if !isNextWordIdentifier { try skipWhitespace() }
         var token = Token()
-        token.spaced = position > start
+        token.isAfterWhitespace = position > start
         guard let byte = peek() else {
             if insideExecutableComment { throw .unterminatedComment }
             token.range = position..<position
             return token
         }
-        if isWord(byte) {
+        if isIdentifierByte(byte) {
             try readWordOrNumber(byte, into: &token)
         } else {
             let first = position
-            try readOther(byte, into: &token)
+            try readNonWordToken(byte, into: &token)
             // Every token gets a range, even if its text is never read: `.5`, `\N`, `:=`, `@@`.
             if token.range.upperBound == 0 { token.range = first..<position }
         }
@@ -69,22 +69,22 @@ struct Lexer {
     }
 
     private mutating func readWordOrNumber(_ byte: UInt8, into token: inout Token) throws(ClassificationError.Reason) {
-        if isDigit(byte), !nameFollows, readNumber(into: &token) { return }
+        if isDigit(byte), !isNextWordIdentifier, readNumber(into: &token) { return }
         token.kind = .word
-        token.range = try wordRange(from: position)
-        let isMember = nameFollows
-        nameFollows = false
+        token.range = try readWord(from: position)
+        let isMember = isNextWordIdentifier
+        isNextWordIdentifier = false
         // In `drop.a`, the dot makes `drop` an identifier.
-        if peeks("."), let following = peek(1), isWord(following) {
-            wordBeforeDot = true
+        if hasCharacter("."), let following = peek(1), isIdentifierByte(following) {
+            isDotAfterWord = true
         } else if !isMember {
             token.keyword = KeywordTable.shared.keyword(UnsafeRawBufferPointer(rebasing: text[token.range]))
         }
     }
 
     /// Skips a word and validates its non-ASCII characters.
-    private mutating func wordRange(from start: Int) throws(ClassificationError.Reason) -> Range<Int> {
-        while let byte = peek(), isWord(byte) {
+    private mutating func readWord(from start: Int) throws(ClassificationError.Reason) -> Range<Int> {
+        while let byte = peek(), isIdentifierByte(byte) {
             if byte < 0x80 { position += 1 } else { try readNonASCII() }
         }
         return start..<position
@@ -93,11 +93,11 @@ struct Lexer {
     /// Reads a number. Returns false if the digits start an identifier such as `1a`.
     private mutating func readNumber(into token: inout Token) -> Bool {
         let start = position
-        if peeks("0"), peeks("x", at: 1) || peeks("b", at: 1) {
-            let isHex = peeks("x", at: 1)
+        if hasCharacter("0"), hasCharacter("x", at: 1) || hasCharacter("b", at: 1) {
+            let isHex = hasCharacter("x", at: 1)
             var end = start + 2
             while end < text.count, isHex ? isHexDigit(text[end]) : text[end] & 0xFE == 0x30 { end += 1 }
-            guard end > start + 2, end == text.count || !isWord(text[end]) else { return false }
+            guard end > start + 2, end == text.count || !isIdentifierByte(text[end]) else { return false }
             position = end
         } else {
             while let byte = peek(), isDigit(byte) { position += 1 }
@@ -106,7 +106,7 @@ struct Lexer {
             if following == 0x2E, peek(1) != 0x2E {
                 position += 1
                 readFraction()
-            } else if isWord(following), !readExponent() {
+            } else if isIdentifierByte(following), !readExponent() {
                 position = start
                 return false
             }
@@ -124,7 +124,7 @@ struct Lexer {
     /// Reads an exponent such as `e5` or `E-5`. The exponent ends with its digits, so `1e5INTO` is a number and a keyword.
     private mutating func readExponent() -> Bool {
         guard let letter = peek(), letter | 0x20 == 0x65 else { return false }
-        let signed = peeks("+", at: 1) || peeks("-", at: 1)
+        let signed = hasCharacter("+", at: 1) || hasCharacter("-", at: 1)
         let digits = signed ? 2 : 1
         guard let digit = peek(digits), isDigit(digit) else { return false }
         position += digits
@@ -132,9 +132,9 @@ struct Lexer {
         return true
     }
 
-    private mutating func readOther(_ byte: UInt8, into token: inout Token) throws(ClassificationError.Reason) {
-        let followsWord = wordBeforeDot
-        wordBeforeDot = false
+    private mutating func readNonWordToken(_ byte: UInt8, into token: inout Token) throws(ClassificationError.Reason) {
+        let followsWord = isDotAfterWord
+        isDotAfterWord = false
         switch Unicode.Scalar(byte) {
         case "'":
             try readString(byte, into: &token)
@@ -151,10 +151,10 @@ struct Lexer {
                 token.kind = .number
             } else {
                 readPunctuation(byte, into: &token)
-                if peeks(".") { position += 1 } else { nameFollows = peek().map(isWord) ?? false }
+                if hasCharacter(".") { position += 1 } else { isNextWordIdentifier = peek().map(isIdentifierByte) ?? false }
             }
         case ":":
-            if peeks("=", at: 1) {
+            if hasCharacter("=", at: 1) {
                 position += 2
                 token.kind = .assign
             } else {
@@ -162,7 +162,7 @@ struct Lexer {
             }
         case "\\":
             // `\N` is NULL.
-            guard peeks("N", at: 1) else { throw .strayCharacter }
+            guard hasCharacter("N", at: 1) else { throw .strayCharacter }
             position += 2
             token.kind = .number
         case "!", "%", "&", "(", ")", "*", "+", ",", "-", "/", ";", "<", "=", ">", "?", "^", "|", "~", "{", "}":
@@ -186,7 +186,7 @@ struct Lexer {
         case 0x40:
             position += 1
             token.kind = .systemVariable
-            guard let following = peek(), isWord(following) || following == 0x60 else { throw .strayCharacter }
+            guard let following = peek(), isIdentifierByte(following) || following == 0x60 else { throw .strayCharacter }
             return
         case 0x27:
             try readString(0x27, into: &token)
@@ -198,7 +198,7 @@ struct Lexer {
             let start = position
             // The server reads a variable name byte by byte. In gbk, big5 or sjis it could take a character's second byte for a quote, so refuse.
             if hasASCIITrailBytes, let byte = peek(), byte >= 0x80 { throw .strayCharacter }
-            while let byte = peek(), isWord(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes { position += 1 }
+            while let byte = peek(), isIdentifierByte(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes { position += 1 }
             token.range = start..<position
         }
         token.kind = .userVariable

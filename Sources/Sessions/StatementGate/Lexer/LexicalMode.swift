@@ -5,7 +5,7 @@ package struct LexicalMode: Hashable, Sendable {
     /// Whether a backslash in a string is an ordinary character.
     package var noBackslashEscapes: Bool
     /// Whether the syntax is PL/SQL instead of SQL/PSM. In that mode `sequence.NEXTVAL` advances a sequence.
-    package var oracle: Bool
+    package var isOracleMode: Bool
     package var charset: ClientCharset
 
     /// MariaDB's default: `"…"` is a string and a backslash escapes.
@@ -17,7 +17,7 @@ package struct LexicalMode: Hashable, Sendable {
         let names = sqlMode.split(separator: ",").map { $0.filter { $0 != " " }.uppercased() }
         ansiQuotes = names.contains { Self.impliesANSIQuotes.contains($0) }
         noBackslashEscapes = names.contains("NO_BACKSLASH_ESCAPES")
-        oracle = names.contains("ORACLE")
+        isOracleMode = names.contains("ORACLE")
     }
 
     private static let impliesANSIQuotes: Set<String> = ["ANSI_QUOTES", "ANSI", "ORACLE", "DB2", "MSSQL", "POSTGRESQL", "MAXDB"]

@@ -24,7 +24,7 @@ struct Token {
     /// The byte range of the token's content, without quotes.
     var range: Range<Int> = 0..<0
     /// Whether whitespace or a comment precedes the token.
-    var spaced = false
+    var isAfterWhitespace = false
 
     @inline(__always)
     func isPunctuation(_ wanted: Unicode.Scalar) -> Bool {

@@ -2,34 +2,34 @@
 package struct Classification: Sendable, Equatable {
     /// The classes of everything in the text, including nested statements, routine bodies, dynamic SQL and functions with side effects.
     package var classes: StatementClasses = []
-    package var facts: SessionFacts = []
+    package var sessionFacts: SessionFacts = []
     /// The last transaction control statement in the text.
-    package var transaction: TransactionVerb?
+    package var transactionVerb: TransactionVerb?
     /// The unquoted database name of the last USE in the text.
     package var database: [UInt8]?
     /// The PREPARE and DEALLOCATE statements in the text, in order.
-    package var preparations: [Prepared] = []
+    package var preparations: [Preparation] = []
     /// The number of top-level statements.
     package var statementCount = 0
 
     /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run with
     /// elevated privileges.
-    package internal(set) var office: AdminScope?
+    package internal(set) var adminScope: AdminScope?
 
     /// For a DROP TABLE, the byte range from the first table name to the end of the text.
-    var dropped: Range<Int>?
+    var dropTargetRange: Range<Int>?
 
     /// The byte range of the table names if the text is a single DROP TABLE, which may refer to temporary tables.
-    package var droppedTables: Range<Int>? { statementCount == 1 && classes == StatementClasses(.drop) ? dropped : nil }
+    package var droppedTablesRange: Range<Int>? { statementCount == 1 && classes == StatementClasses(.drop) ? dropTargetRange : nil }
 
     /// The byte range of `[QUERY | CONNECTION] number` after KILL [HARD | SOFT]. The range is empty if the target is not a number.
-    var killed: Range<Int>?
+    var killArgumentRange: Range<Int>?
 
-    package var isKill: Bool { killed != nil }
+    package var isKill: Bool { killArgumentRange != nil }
 
     /// The byte range of the target if the text is a single KILL; empty if the target is not a number. The number is a client connection ID of the
     /// node, not of the database.
-    package var killTarget: Range<Int>? { office == .connections && statementCount == 1 ? killed : nil }
+    package var killTargetRange: Range<Int>? { adminScope == .connections && statementCount == 1 ? killArgumentRange : nil }
 
     /// Whether the only file access is a LOAD DATA LOCAL, which reads a file that the client sends.
     var loadsClientFile = false
@@ -48,19 +48,19 @@ package struct Classification: Sendable, Equatable {
 
     package struct DynamicText: Sendable, Hashable {
         /// The offset of the statement, after the FOR of any SET STATEMENT.
-        package let start: Int
+        package let statementOffset: Int
         /// The byte range of the expression that yields the SQL text.
-        package let expression: Range<Int>
+        package let expressionRange: Range<Int>
     }
 
     /// The offsets of variable names assigned as `@@name`. The server's session tracking reports `@@SESSION.name` assignments, but not these.
-    var untold: [Int] = []
+    var unscopedVariableOffsets: [Int] = []
 
     /// Returns the text with `@@name` assignments rewritten to `@@SESSION.name`, so that the server reports them; nil if there are none.
     package func withExplicitSessionScope(_ sql: [UInt8]) -> [UInt8]? {
-        guard !untold.isEmpty else { return nil }
+        guard !unscopedVariableOffsets.isEmpty else { return nil }
         var sql = sql
-        for place in Set(untold).sorted(by: >) { sql.insert(contentsOf: "SESSION.".utf8, at: place) }
+        for place in Set(unscopedVariableOffsets).sorted(by: >) { sql.insert(contentsOf: "SESSION.".utf8, at: place) }
         return sql
     }
 
@@ -68,7 +68,7 @@ package struct Classification: Sendable, Equatable {
     var endpointReferences: [EndpointVariables.Reference] = []
 
     /// Whether the text sets something for the next statement or transaction only: SET TRANSACTION without SESSION, or `insert_id`.
-    package internal(set) var setsOnce = false
+    package internal(set) var setsOneShotValue = false
 
     /// The names of the user variables that the text reads, at most `userVariablesMax`.
     package internal(set) var userVariables: [[UInt8]] = []
@@ -78,31 +78,31 @@ package struct Classification: Sendable, Equatable {
     package internal(set) var determinism = Determinism()
 
     /// A hash of the tokens that treats all literals alike, so texts that differ only in their values have the same hash.
-    package internal(set) var shape: UInt64 = 0xcbf2_9ce4_8422_2325
+    package internal(set) var shapeHash: UInt64 = 0xcbf2_9ce4_8422_2325
 
     package init() {}
 
     /// Whether the text is a single read that neither changes nor depends on session state.
-    package var isPlainRead: Bool { classes == StatementClasses(.read) && facts.isEmpty && statementCount == 1 && transaction == nil }
+    package var isPlainRead: Bool { classes == StatementClasses(.read) && sessionFacts.isEmpty && statementCount == 1 && transactionVerb == nil }
 
     /// The highest-ranked class in the text.
     package var statementClass: StatementClass { classes.highest }
 
-    package var prepared: Prepared? { preparations.last }
+    package var lastPreparation: Preparation? { preparations.last }
 
     /// A statement name that PREPARE defines or DEALLOCATE releases.
-    package struct Prepared: Sendable, Equatable {
+    package struct Preparation: Sendable, Equatable {
         /// The name without quotes.
         package let name: [UInt8]
         // The array provides the indirection that a recursive struct needs.
-        private let boxed: [Classification]
+        private let boxedStatement: [Classification]
 
         init(name: [UInt8], statement: Classification?) {
             self.name = name
-            boxed = statement.map { [$0] } ?? []
+            boxedStatement = statement.map { [$0] } ?? []
         }
 
         /// The classification of the prepared statement, or nil for a DEALLOCATE.
-        package var statement: Classification? { boxed.first }
+        package var statement: Classification? { boxedStatement.first }
     }
 }

@@ -16,16 +16,16 @@ package func classify(
 }
 
 /// The maximum nesting depth of dynamic SQL literals.
-let dynamicDepthMax = 2
+let dynamicSQLDepthMax = 2
 /// The maximum number of distinct versions in a text's version comments. Each costs one more parsing pass.
-private let versionsMax = 8
+private let commentVersionsMax = 8
 
 /// How one parsing pass treats version comments.
 struct VersionCommentPass {
     /// The assumed server version. If nil, every version comment is executed.
-    let assumed: Int?
+    let assumedVersion: Int?
     /// The versions in the request's comments that some server may skip.
-    let named: [Int]
+    let commentVersions: [Int]
 }
 
 private func classifyRequest(
@@ -33,11 +33,11 @@ private func classifyRequest(
 ) throws(ClassificationError.Reason) -> Classification {
     let named = try ambiguousVersions(in: sql)
     var joined: Classification?
-    for assumed in named.isEmpty ? [nil] : [nil, VersionComment.oldestServer] + named.map(Optional.some) {
-        let reading = VersionCommentPass(assumed: assumed, named: named)
+    for assumed in named.isEmpty ? [nil] : [nil, VersionComment.oldestServerVersion] + named.map(Optional.some) {
+        let reading = VersionCommentPass(assumedVersion: assumed, commentVersions: named)
         do throws(ClassificationError.Reason) {
             let read = try classifyText(sql, mode: mode, prepared: prepared, reading: reading, depth: 0)
-            if let others = joined { joined = try join(others, read) } else { joined = read }
+            if let others = joined { joined = try mergePasses(others, read) } else { joined = read }
         } catch {
             // If this server version skips the whole text as a comment, the pass contributes nothing, which is not an error.
             if error != .empty { throw error }
@@ -51,11 +51,11 @@ private func classifyRequest(
 func classifyDynamic(
     _ text: [UInt8], mode: LexicalMode, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int
 ) throws(ClassificationError.Reason) -> Classification {
-    guard depth <= dynamicDepthMax else { throw .tooDeep }
+    guard depth <= dynamicSQLDepthMax else { throw .tooDeep }
     var outcome: Result<Classification, ClassificationError.Reason> = .failure(.empty)
     text.withUnsafeBytes { bytes in
         do throws(ClassificationError.Reason) {
-            guard try ambiguousVersions(in: bytes).allSatisfy(reading.named.contains) else { throw .versionDependent }
+            guard try ambiguousVersions(in: bytes).allSatisfy(reading.commentVersions.contains) else { throw .versionDependent }
             outcome = .success(try classifyText(bytes, mode: mode, prepared: prepared, reading: reading, depth: depth))
         } catch {
             outcome = .failure(error)
@@ -67,23 +67,23 @@ func classifyDynamic(
 private func classifyText(
     _ sql: UnsafeRawBufferPointer, mode: LexicalMode, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int
 ) throws(ClassificationError.Reason) -> Classification {
-    let lexer = Lexer(sql, mode: mode, assumedVersion: reading.assumed)
+    let lexer = Lexer(sql, mode: mode, assumedVersion: reading.assumedVersion)
     var parser = StatementParser(lexer: lexer, prepared: prepared, reading: reading, depth: depth)
-    return try parser.text()
+    return try parser.parseText()
 }
 
-private func join(_ one: Classification, _ other: Classification) throws(ClassificationError.Reason) -> Classification {
-    guard one.transaction == other.transaction, one.database == other.database, one.preparations == other.preparations else {
+private func mergePasses(_ one: Classification, _ other: Classification) throws(ClassificationError.Reason) -> Classification {
+    guard one.transactionVerb == other.transactionVerb, one.database == other.database, one.preparations == other.preparations else {
         throw .versionDependent
     }
     var joined = one
     joined.classes.formUnion(other.classes)
-    joined.facts.formUnion(other.facts)
-    if one.office != other.office { joined.office = nil }
+    joined.sessionFacts.formUnion(other.sessionFacts)
+    if one.adminScope != other.adminScope { joined.adminScope = nil }
     joined.dynamicText = one.dynamicText ?? other.dynamicText
     joined.determinism.formUnion(other.determinism)
     if one.determinism.engineInsertionOffset != other.determinism.engineInsertionOffset { joined.determinism.engineInsertionOffset = nil }
-    joined.untold += other.untold
+    joined.unscopedVariableOffsets += other.unscopedVariableOffsets
     joined.endpointReferences += other.endpointReferences
     joined.statementCount = max(one.statementCount, other.statementCount)
     return joined
@@ -96,9 +96,9 @@ private func ambiguousVersions(in sql: UnsafeRawBufferPointer) throws(Classifica
     while true {
         index = sql.offset(from: index, of: 0x2F, 0x2F, 0x2F)
         guard index + 2 < sql.count else { break }
-        if sql[index + 1] == 0x2A, let comment = VersionComment(in: sql, at: index), comment.isAmbiguous {
+        if sql[index + 1] == 0x2A, let comment = VersionComment(in: sql, at: index), comment.isVersionDependent {
             if let version = comment.version, !versions.contains(version) { versions.append(version) }
-            guard versions.count <= versionsMax else { throw .versionDependent }
+            guard versions.count <= commentVersionsMax else { throw .versionDependent }
         }
         index += 1
     }
@@ -110,7 +110,7 @@ private func firstWords(of sql: UnsafeRawBufferPointer) -> String {
     var words = ""
     var blank = false
     for byte in sql.prefix(4096) where words.utf8.count < 60 {
-        if isBlank(byte) {
+        if isWhitespace(byte) {
             blank = !words.isEmpty
             continue
         }

@@ -15,11 +15,11 @@ package struct PreparedStatements: Sendable, Equatable {
     }
 
     /// Records a text's PREPARE and DEALLOCATE statements. Call this after the text has run without an error.
-    package mutating func applied(_ classification: Classification) {
+    package mutating func recordPreparations(_ classification: Classification) {
         for preparation in classification.preparations { apply(preparation) }
     }
 
-    mutating func apply(_ preparation: Classification.Prepared) {
+    mutating func apply(_ preparation: Classification.Preparation) {
         let key = Self.key(preparation.name)
         guard let statement = preparation.statement else {
             statements[key] = nil

@@ -13,9 +13,9 @@
     package static let readsUserVariable = SessionFacts(rawValue: 1 << 3)
     /// Creates or drops a temporary table.
     package static let temporaryTable = SessionFacts(rawValue: 1 << 4)
-    package static let prepares = SessionFacts(rawValue: 1 << 5)
+    package static let preparesStatement = SessionFacts(rawValue: 1 << 5)
     package static let executesPrepared = SessionFacts(rawValue: 1 << 6)
-    package static let deallocates = SessionFacts(rawValue: 1 << 7)
+    package static let deallocatesStatement = SessionFacts(rawValue: 1 << 7)
     package static let locksTables = SessionFacts(rawValue: 1 << 8)
     package static let unlocksTables = SessionFacts(rawValue: 1 << 9)
     /// GET_LOCK(), RELEASE_LOCK(), RELEASE_ALL_LOCKS()
@@ -34,7 +34,7 @@
     /// SET sql_mode to a non-literal, or to a value that changes how SQL is tokenized.
     package static let setsSQLMode = SessionFacts(rawValue: 1 << 17)
     /// SET [SESSION] TRANSACTION READ WRITE
-    package static let opensForWriting = SessionFacts(rawValue: 1 << 18)
+    package static let setsReadWriteMode = SessionFacts(rawValue: 1 << 18)
     /// Changes the current account: SET PASSWORD or SET DEFAULT ROLE without FOR, or a statement that names CURRENT_USER.
     package static let changesOwnAccount = SessionFacts(rawValue: 1 << 19)
     /// SET STATEMENT … FOR, which restores the variables after the statement.
@@ -48,7 +48,7 @@
     /// NEXTVAL() or NEXT VALUE FOR, which change the result of LASTVAL(). SETVAL() does not.
     package static let advancesSequence = SessionFacts(rawValue: 1 << 24)
     /// LASTVAL(), PREVIOUS VALUE FOR
-    package static let readsLastValue = SessionFacts(rawValue: 1 << 25)
+    package static let readsLastSequenceValue = SessionFacts(rawValue: 1 << 25)
     /// BACKUP STAGE START or a later stage; `endsBackup` is BACKUP STAGE END.
     package static let beginsBackup = SessionFacts(rawValue: 1 << 27)
     package static let endsBackup = SessionFacts(rawValue: 1 << 28)
@@ -56,7 +56,7 @@
     package static let locksForBackup = SessionFacts(rawValue: 1 << 29)
     package static let unlocksForBackup = SessionFacts(rawValue: 1 << 30)
     /// SLEEP() or BENCHMARK(), so the statement is expected to be slow.
-    package static let takesTime = SessionFacts(rawValue: 1 << 31)
+    package static let callsSleepOrBenchmark = SessionFacts(rawValue: 1 << 31)
     /// CONNECTION_ID(), whose result the client may use later.
     package static let readsConnectionID = SessionFacts(rawValue: 1 << 32)
     /// The result may list server variables: SHOW VARIABLES, information_schema's variable tables, or `@@socket` and the like in dynamic SQL.

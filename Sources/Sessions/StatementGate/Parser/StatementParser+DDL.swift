@@ -1,70 +1,70 @@
 extension StatementParser {
-    mutating func definition(_ keyword: Keyword) throws(ClassificationError.Reason) {
-        try noteDeterminism(of: keyword)
+    mutating func parseDDL(_ keyword: Keyword) throws(ClassificationError.Reason) {
+        try analyzeDeterminism(of: keyword)
         switch keyword {
-        case .create: try create()
-        case .alter: try alter()
-        case .drop: try drop()
-        case .rename: try rename()
-        case .truncate: try rest(.tableDefinition, .implicitlyCommits)
-        case .optimize, .repair: try maintain(.tableDefinition, .implicitlyCommits)
-        case .check: try maintain(.read)
-        case .checksum: try maintain(.read)
-        default: try analyze()
+        case .create: try parseCreate()
+        case .alter: try parseAlter()
+        case .drop: try parseDrop()
+        case .rename: try parseRename()
+        case .truncate: try recordAndScanRest(.tableDefinition, .implicitlyCommits)
+        case .optimize, .repair: try parseTableMaintenance(.tableDefinition, .implicitlyCommits)
+        case .check: try parseTableMaintenance(.read)
+        case .checksum: try parseTableMaintenance(.read)
+        default: try parseAnalyze()
         }
     }
 
     /// Parses OPTIMIZE, REPAIR, CHECK or CHECKSUM.
-    private mutating func maintain(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
+    private mutating func parseTableMaintenance(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
         try advance()
         _ = try accept(anyOf: .local, .noWriteToBinlog)
-        guard at(.table) || at(.tables) || at(.view) else { throw .unexpectedWord }
-        try rest(statementClass, facts)
+        guard isAt(.table) || isAt(.tables) || isAt(.view) else { throw .unexpectedWord }
+        try recordAndScanRest(statementClass, facts)
     }
 
-    private mutating func rename() throws(ClassificationError.Reason) {
+    private mutating func parseRename() throws(ClassificationError.Reason) {
         try advance()
-        if at(.user) { return try accounts() }
-        guard at(.table) || at(.tables) else { throw .unexpectedWord }
-        try rest(.tableDefinition, .implicitlyCommits)
+        if isAt(.user) { return try parseAccountStatement() }
+        guard isAt(.table) || isAt(.tables) else { throw .unexpectedWord }
+        try recordAndScanRest(.tableDefinition, .implicitlyCommits)
     }
 
     // MARK: CREATE
 
-    private mutating func create() throws(ClassificationError.Reason) {
+    private mutating func parseCreate() throws(ClassificationError.Reason) {
         try advance()
         if try accept(.or) { try expect(.replace) }
         let temporary = try accept(.temporary)
-        try definitionOptions()
+        try parseDDLOptions()
         switch token.keyword {
-        case .table, .sequence: try rest(.tableDefinition, temporary ? .temporaryTable : .implicitlyCommits)
-        case .view: try view()
-        case .index, .unique, .fulltext, .spatial, .vector, .tablespace, .logfile, .undo: try rest(.tableDefinition, .implicitlyCommits)
-        case .database, .schema: try rest(.databaseDefinition, .implicitlyCommits)
-        case .user, .role: try accounts()
-        case .server: try rest(.serverAdministration, .implicitlyCommits)
-        case .procedure: try procedure()
-        case .function, .aggregate: try function()
-        case .trigger: try trigger()
-        case .event: try event()
-        case .package: try package()
+        case .table, .sequence: try recordAndScanRest(.tableDefinition, temporary ? .temporaryTable : .implicitlyCommits)
+        case .view: try parseView()
+        case .index, .unique, .fulltext, .spatial, .vector, .tablespace, .logfile, .undo: try recordAndScanRest(.tableDefinition, .implicitlyCommits)
+        case .database, .schema: try recordAndScanRest(.databaseDefinition, .implicitlyCommits)
+        case .user, .role: try parseAccountStatement()
+        case .server: try recordAndScanRest(.serverAdministration, .implicitlyCommits)
+        case .procedure: try parseProcedure()
+        case .function, .aggregate: try parseFunction()
+        case .trigger: try parseTrigger()
+        case .event: try parseEvent()
+        case .package: try parsePackage()
         default: throw .unexpectedWord
         }
     }
 
     /// Consumes any of ONLINE, OFFLINE, IGNORE, ALGORITHM = x, DEFINER = account and SQL SECURITY x.
-    private mutating func definitionOptions() throws(ClassificationError.Reason) {
+    private mutating func parseDDLOptions() throws(ClassificationError.Reason) {
         while true {
             if try accept(anyOf: .online, .offline, .ignore) { continue }
             if try accept(.algorithm) {
                 try expect("=")
-                _ = try name()
+                _ = try parseName()
             } else if try accept(.definer) {
                 try expect("=")
-                try account()
+                try parseAccountName()
             } else if try accept(.sql) {
                 try expect(.security)
-                _ = try name()
+                _ = try parseName()
             } else {
                 return
             }
@@ -72,8 +72,8 @@ extension StatementParser {
     }
 
     /// Consumes `name`, `'name'@'host'` or `CURRENT_USER()`.
-    private mutating func account() throws(ClassificationError.Reason) {
-        if token.kind == .string { try advance() } else { _ = try name() }
+    private mutating func parseAccountName() throws(ClassificationError.Reason) {
+        if token.kind == .string { try advance() } else { _ = try parseName() }
         if token.kind == .userVariable {
             try advance()
         } else if try accept("(") {
@@ -82,72 +82,72 @@ extension StatementParser {
     }
 
     /// Parses a view. Its query's session effects are discarded, because the query runs later in the session that reads the view.
-    private mutating func view() throws(ClassificationError.Reason) {
-        let facts = result.facts
-        try rest(.tableDefinition)
-        result.facts = facts.union(.implicitlyCommits)
+    private mutating func parseView() throws(ClassificationError.Reason) {
+        let facts = result.sessionFacts
+        try recordAndScanRest(.tableDefinition)
+        result.sessionFacts = facts.union(.implicitlyCommits)
     }
 
     // MARK: ALTER
 
-    private mutating func alter() throws(ClassificationError.Reason) {
+    private mutating func parseAlter() throws(ClassificationError.Reason) {
         try advance()
-        try definitionOptions()
+        try parseDDLOptions()
         switch token.keyword {
-        case .table: try alterTable()
-        case .view: try view()
-        case .sequence, .procedure, .function, .tablespace, .logfile: try rest(.tableDefinition, .implicitlyCommits)
-        case .event: try event()
-        case .database, .schema: try existingDatabase()
-        case .user, .role: try accounts()
-        case .server: try rest(.serverAdministration, .implicitlyCommits)
+        case .table: try parseAlterTable()
+        case .view: try parseView()
+        case .sequence, .procedure, .function, .tablespace, .logfile: try recordAndScanRest(.tableDefinition, .implicitlyCommits)
+        case .event: try parseEvent()
+        case .database, .schema: try parseAlterOrDropDatabase()
+        case .user, .role: try parseAccountStatement()
+        case .server: try recordAndScanRest(.serverAdministration, .implicitlyCommits)
         default: throw .unexpectedWord
         }
     }
 
     /// Parses ALTER TABLE. DROP is a reserved word, so an unquoted DROP is always an action.
-    private mutating func alterTable() throws(ClassificationError.Reason) {
-        found(.tableDefinition, .implicitlyCommits)
-        while !atEnd {
+    private mutating func parseAlterTable() throws(ClassificationError.Reason) {
+        record(.tableDefinition, .implicitlyCommits)
+        while !isAtStatementEnd {
             try scan(to: .drop, .truncate, orEnd: true)
-            if at(.drop) { found(.drop) }
-            if at(.truncate), try following().keyword == .partition { found(.drop) }
-            if !atEnd { try advance() }
+            if isAt(.drop) { record(.drop) }
+            if isAt(.truncate), try peekNextToken().keyword == .partition { record(.drop) }
+            if !isAtStatementEnd { try advance() }
         }
     }
 
     // MARK: DROP
 
-    private mutating func drop() throws(ClassificationError.Reason) {
+    private mutating func parseDrop() throws(ClassificationError.Reason) {
         try advance()
         switch token.keyword {
         case .temporary:
             try advance()
-            guard at(.table) || at(.tables) || at(.sequence) else { throw .unexpectedWord }
-            try rest(.write, .temporaryTable)
+            guard isAt(.table) || isAt(.tables) || isAt(.sequence) else { throw .unexpectedWord }
+            try recordAndScanRest(.write, .temporaryTable)
         case .table, .tables:
             try advance()
             try acceptExistenceClause()
-            result.dropped = token.range.lowerBound - (token.kind == .quotedName ? 1 : 0)..<lexer.text.count
-            try rest(.drop, .implicitlyCommits)
+            result.dropTargetRange = token.range.lowerBound - (token.kind == .quotedName ? 1 : 0)..<lexer.text.count
+            try recordAndScanRest(.drop, .implicitlyCommits)
         case .view, .index, .trigger, .procedure, .function, .event, .sequence, .package, .tablespace, .logfile:
-            try rest(.drop, .implicitlyCommits)
-        case .database, .schema: try existingDatabase()
-        case .user, .role: try accounts()
-        case .server: try rest(.serverAdministration, .implicitlyCommits)
-        case .prepare: try deallocate()
+            try recordAndScanRest(.drop, .implicitlyCommits)
+        case .database, .schema: try parseAlterOrDropDatabase()
+        case .user, .role: try parseAccountStatement()
+        case .server: try recordAndScanRest(.serverAdministration, .implicitlyCommits)
+        case .prepare: try parseDeallocate()
         default: throw .unexpectedWord
         }
     }
 
     /// Parses ALTER or DROP DATABASE. `mysql` is protected because no node works without it, and `ddbnode` because the nodes own it.
-    private mutating func existingDatabase() throws(ClassificationError.Reason) {
+    private mutating func parseAlterOrDropDatabase() throws(ClassificationError.Reason) {
         var ahead = self
-        while !ahead.atEnd {
-            if ahead.token.isName, Self.protectedDatabases.contains(ahead.lexer.decoded(ahead.token).map(lowercased)) { found(.breaksReplication) }
+        while !ahead.isAtStatementEnd {
+            if ahead.token.isName, Self.protectedDatabases.contains(ahead.lexer.decoded(ahead.token).map(lowercased)) { record(.breaksReplication) }
             try ahead.advance()
         }
-        try rest(.databaseDefinition, .implicitlyCommits)
+        try recordAndScanRest(.databaseDefinition, .implicitlyCommits)
     }
 
     private static let protectedDatabases = [Array("mysql".utf8), internalDatabaseName]

@@ -1,104 +1,104 @@
 /// Parses PREPARE, EXECUTE and DEALLOCATE. The embedded SQL is classified as a separate text.
 extension StatementParser {
     /// Parses PREPARE name FROM text.
-    mutating func prepare() throws(ClassificationError.Reason) {
+    mutating func parsePrepare() throws(ClassificationError.Reason) {
         let start = token.range.lowerBound
         try advance()
-        let name = try asciiName()
+        let name = try parseASCIIName()
         let before = token.range.upperBound
         try expect(.from)
-        var statement = try dynamicStatement(from: start, after: before)
-        found(.session, .prepares)
+        var statement = try classifyDynamicSQL(from: start, after: before)
+        record(.session, .preparesStatement)
         result.classes.formUnion(statement.classes)
         // A PREPARE in a compound statement or stored program may be skipped, so the name may still refer to the earlier statement.
-        if isInBody, let earlier = preparedHere.statement(named: name) ?? prepared.statement(named: name) {
+        if isInBody, let earlier = preparedInText.statement(named: name) ?? preparedInSession.statement(named: name) {
             statement.classes.formUnion(earlier.classes)
-            statement.facts.formUnion(earlier.facts)
+            statement.sessionFacts.formUnion(earlier.sessionFacts)
         }
-        try found(.init(name: name, statement: statement))
+        try record(.init(name: name, statement: statement))
     }
 
     /// Parses EXECUTE name [USING values] or EXECUTE IMMEDIATE text [USING values].
-    mutating func execute() throws(ClassificationError.Reason) {
+    mutating func parseExecute() throws(ClassificationError.Reason) {
         let start = token.range.lowerBound
 
         try advance()
-        if at(.immediate), try !following().isEndOrUsing {
+        if isAt(.immediate), try !peekNextToken().isEndOrUsing {
             let before = token.range.upperBound
             try advance()
-            join(try dynamicStatement(from: start, after: before))
+            mergeClassification(try classifyDynamicSQL(from: start, after: before))
         } else {
-            let name = try asciiName()
-            found(.session, .executesPrepared)
-            let statement = prepared.statement(named: name)
-            let here = preparedHere.statement(named: name)
-            if let statement { join(statement) }
-            if let here { join(here) }
-            if statement == nil, here == nil { join(Self.opaque) }
+            let name = try parseASCIIName()
+            record(.session, .executesPrepared)
+            let statement = preparedInSession.statement(named: name)
+            let here = preparedInText.statement(named: name)
+            if let statement { mergeClassification(statement) }
+            if let here { mergeClassification(here) }
+            if statement == nil, here == nil { mergeClassification(Self.opaqueClassification) }
         }
         if try accept(.using) { try scan() }
-        try expectEnd()
+        try expectStatementEnd()
     }
 
     /// Parses the rest of DEALLOCATE PREPARE name or DROP PREPARE name.
-    mutating func deallocate() throws(ClassificationError.Reason) {
+    mutating func parseDeallocate() throws(ClassificationError.Reason) {
         try expect(.prepare)
-        let name = try asciiName()
-        try expectEnd()
-        found(.session, .deallocates)
-        if !isInBody { try found(.init(name: name, statement: nil)) }
+        let name = try parseASCIIName()
+        try expectStatementEnd()
+        record(.session, .deallocatesStatement)
+        if !isInBody { try record(.init(name: name, statement: nil)) }
     }
 
-    private mutating func found(_ preparation: Classification.Prepared) throws(ClassificationError.Reason) {
+    private mutating func record(_ preparation: Classification.Preparation) throws(ClassificationError.Reason) {
         guard result.preparations.count < PreparedStatements.countMax else { throw .tooManyPreparations }
         result.preparations.append(preparation)
-        preparedHere.apply(preparation)
+        preparedInText.apply(preparation)
     }
 
-    mutating func joinOpaque() { join(Self.opaque) }
+    mutating func mergeOpaqueSQL() { mergeClassification(Self.opaqueClassification) }
 
-    private mutating func join(_ inner: Classification) {
+    private mutating func mergeClassification(_ inner: Classification) {
         result.classes.formUnion(inner.classes)
-        result.facts.formUnion(inner.facts)
+        result.sessionFacts.formUnion(inner.sessionFacts)
         mergeDeterminism(inner.determinism)
-        if let transaction = inner.transaction { foundTransaction(transaction) }
+        if let transaction = inner.transactionVerb { recordTransactionVerb(transaction) }
         if let database = inner.database { result.database = database }
     }
 
-    private static let opaque: Classification = {
+    private static let opaqueClassification: Classification = {
         var classification = Classification()
         classification.classes = StatementClasses(.opaque)
-        classification.determinism.kinds = .hidden
+        classification.determinism.ddlKinds = .callOrDynamicSQL
         classification.statementCount = 1
         return classification
     }()
 
     /// Classifies the SQL that the expression yields. Unless the expression is a literal, that SQL is unknown and gets the class `opaque`.
-    private mutating func dynamicStatement(from start: Int, after before: Int) throws(ClassificationError.Reason) -> Classification {
+    private mutating func classifyDynamicSQL(from start: Int, after before: Int) throws(ClassificationError.Reason) -> Classification {
         var ahead = self
-        let binary = try ahead.binaryText()
+        let binary = try ahead.parseBinaryLiteral()
         if binary == nil { ahead = self }
         let literal: [UInt8]?
-        if let binary { literal = binary } else { literal = try ahead.literalText() }
+        if let binary { literal = binary } else { literal = try ahead.parseLiteralOrConcat() }
         if let text = literal, ahead.token.isEndOrUsing {
             // Unless the literal is binary, the server first converts it to the client's character set.
             let isForeign = text.contains { $0 >= 0x80 }
             dynamicLiteralsSeen = (true, dynamicLiteralsSeen.foreign || isForeign)
-            if let runMode, !isForeign || binary != nil || runMode.charset == .utf8 {
+            if let dynamicSQLMode, !isForeign || binary != nil || dynamicSQLMode.charset == .utf8 {
                 ahead.dynamicLiteralsSeen = dynamicLiteralsSeen
                 self = ahead
-                return try statement(in: text, runMode)
+                return try parseStatement(in: text, dynamicSQLMode)
             }
         }
         let end = try endOfExpression()
-        if !isInBody, depth == 0 { result.dynamicText = .init(start: start, expression: before..<end) }
-        let facts = result.facts
-        result.facts.remove(.callsFunction)
+        if !isInBody, dynamicSQLDepth == 0 { result.dynamicText = .init(statementOffset: start, expressionRange: before..<end) }
+        let facts = result.sessionFacts
+        result.sessionFacts.remove(.callsFunction)
         try scan(to: .using, orEnd: true)
         // MariaDB rejects a stored function here. The node evaluates the expression separately, which would run the function, so it refuses too.
-        if result.facts.contains(.callsFunction) { throw .functionGivesText }
-        result.facts.formUnion(facts)
-        return Self.opaque
+        if result.sessionFacts.contains(.callsFunction) { throw .functionGivesText }
+        result.sessionFacts.formUnion(facts)
+        return Self.opaqueClassification
     }
 
     /// Returns the offset just past the expression's last token.
@@ -117,10 +117,10 @@ extension StatementParser {
         return end
     }
 
-    private func statement(in text: [UInt8], _ mode: LexicalMode) throws(ClassificationError.Reason) -> Classification {
+    private func parseStatement(in text: [UInt8], _ mode: LexicalMode) throws(ClassificationError.Reason) -> Classification {
         let inner: Classification
         do throws(ClassificationError.Reason) {
-            inner = try classifyDynamic(text, mode: mode, prepared: prepared, reading: reading, depth: depth + 1)
+            inner = try classifyDynamic(text, mode: mode, prepared: preparedInSession, reading: versionCommentPass, depth: dynamicSQLDepth + 1)
         } catch {
             throw error == .empty ? .dynamicText : error
         }
@@ -129,23 +129,23 @@ extension StatementParser {
     }
 
     /// Consumes a hexadecimal literal, which the server does not convert. Otherwise returns nil and leaves the position undefined.
-    private mutating func binaryText() throws(ClassificationError.Reason) -> [UInt8]? {
+    private mutating func parseBinaryLiteral() throws(ClassificationError.Reason) -> [UInt8]? {
         if token.kind == .word, String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self) == "_binary" { try advance() }
-        return try hexadecimalText()
+        return try parseHexLiteral()
     }
 
     /// Consumes adjacent strings, a hexadecimal literal, or a CONCAT of these, and returns the text. Returns nil for anything else.
-    private mutating func literalText() throws(ClassificationError.Reason) -> [UInt8]? {
-        if at(.concat), try following().isPunctuation("(") { return try concatenation() }
-        return try literal()
+    private mutating func parseLiteralOrConcat() throws(ClassificationError.Reason) -> [UInt8]? {
+        if isAt(.concat), try peekNextToken().isPunctuation("(") { return try parseConcat() }
+        return try parseLiteral()
     }
 
-    private mutating func literal() throws(ClassificationError.Reason) -> [UInt8]? {
-        if let hexadecimal = try hexadecimalText() { return hexadecimal }
+    private mutating func parseLiteral() throws(ClassificationError.Reason) -> [UInt8]? {
+        if let hexadecimal = try parseHexLiteral() { return hexadecimal }
         if token.kind == .word {
-            guard Self.introducers.contains(String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)) else { return nil }
+            guard Self.safeCharsetIntroducers.contains(String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)) else { return nil }
             try advance()
-            if let hexadecimal = try hexadecimalText() { return hexadecimal }
+            if let hexadecimal = try parseHexLiteral() { return hexadecimal }
         }
         guard token.kind == .string else { return nil }
         var text: [UInt8] = []
@@ -157,29 +157,29 @@ extension StatementParser {
     }
 
     /// The character set introducers that leave a literal's bytes unchanged. Others convert them: `_ucs2 x'0044…'` can spell DROP.
-    private static let introducers: Set<String> = ["n", "_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii", "_binary"]
+    private static let safeCharsetIntroducers: Set<String> = ["n", "_utf8mb4", "_utf8mb3", "_utf8", "_latin1", "_ascii", "_binary"]
 
-    private mutating func concatenation() throws(ClassificationError.Reason) -> [UInt8]? {
+    private mutating func parseConcat() throws(ClassificationError.Reason) -> [UInt8]? {
         try advance()
         var text: [UInt8] = []
         repeat {
             try advance()
-            guard let part = try literal() else { return nil }
+            guard let part = try parseLiteral() else { return nil }
             text += part
         } while token.isPunctuation(",")
         return try accept(")") ? text : nil
     }
 
     /// Consumes `0x…` or `x'…'` and returns its bytes. Returns nil for anything else.
-    private mutating func hexadecimalText() throws(ClassificationError.Reason) -> [UInt8]? {
+    private mutating func parseHexLiteral() throws(ClassificationError.Reason) -> [UInt8]? {
         var digits = token.range
         if token.kind == .number {
             guard lexer.text[digits].starts(with: [0x30, 0x78]) else { return nil }
             digits = digits.lowerBound + 2..<digits.upperBound
         } else {
             guard token.kind == .word, digits.count == 1, lowercased(lexer.text[digits.lowerBound]) == 0x78 else { return nil }
-            let quoted = try following()
-            guard quoted.kind == .string, !quoted.spaced else { return nil }
+            let quoted = try peekNextToken()
+            guard quoted.kind == .string, !quoted.isAfterWhitespace else { return nil }
             digits = quoted.range
             try advance()
         }

@@ -15,92 +15,92 @@ extension StatementParser {
     }
 
     /// Parses an assignment. As in SET, a target that is not a local variable is a system variable.
-    mutating func oracleAssignment() throws(ClassificationError.Reason) {
+    mutating func parseOracleAssignment() throws(ClassificationError.Reason) {
         if try accept(":") {
             guard isInBody else { throw .unexpectedWord }
-            try qualifiedName()
+            try parseQualifiedName()
             return try scan()
         }
-        try variableAssignment()
-        try expectEnd()
+        try parseVariableAssignment()
+        try expectStatementEnd()
     }
 
     /// Parses a procedure call without CALL, which Oracle mode allows in stored programs and compound statements.
-    mutating func directCall() throws(ClassificationError.Reason) {
-        guard lexer.mode.oracle, isInBody, token.isName else { throw .unknownVerb }
-        try qualifiedName()
-        guard atEnd || token.isPunctuation("(") else { throw .unknownVerb }
-        repeats(.hidden)
-        try rest(.write, .callsRoutine)
+    mutating func parseImplicitCall() throws(ClassificationError.Reason) {
+        guard lexer.mode.isOracleMode, isInBody, token.isName else { throw .unknownVerb }
+        try parseQualifiedName()
+        guard isAtStatementEnd || token.isPunctuation("(") else { throw .unknownVerb }
+        recordDDLKinds(.callOrDynamicSQL)
+        try recordAndScanRest(.write, .callsRoutine)
     }
 
     /// Parses the declarations before BEGIN, then the block.
-    mutating func declaredBlock() throws(ClassificationError.Reason) {
-        while !at(.begin) {
-            try declared()
+    mutating func parseDeclarationsAndBlock() throws(ClassificationError.Reason) {
+        while !isAt(.begin) {
+            try parseDeclaration()
             try expect(";")
         }
-        try block()
+        try parseBlock()
     }
 
     /// Parses PACKAGE [BODY] name … {IS | AS} … END [name]. Outside Oracle mode (MariaDB 11.4 and later) there is no IS or AS.
-    mutating func package() throws(ClassificationError.Reason) {
+    mutating func parsePackage() throws(ClassificationError.Reason) {
         try advance()
         let isBody = try accept(.body)
         try acceptExistenceClause()
-        try qualifiedName()
-        try characteristics()
-        guard lexer.mode.oracle else {
-            return try stored { (parser) throws(ClassificationError.Reason) in try parser.standardPackageContent(isBody: isBody) }
+        try parseQualifiedName()
+        try parseCharacteristics()
+        guard lexer.mode.isOracleMode else {
+            return try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseStandardPackage(isBody: isBody) }
         }
         guard try accept(anyOf: .is, .as) else { throw .unexpectedWord }
-        try stored { (parser) throws(ClassificationError.Reason) in try parser.packageContent(isBody: isBody) }
+        try withStoredBodyContext { (parser) throws(ClassificationError.Reason) in try parser.parseOraclePackage(isBody: isBody) }
     }
 
     /// Parses declarations and routines, then the statements that initialize the package.
-    private mutating func standardPackageContent(isBody: Bool) throws(ClassificationError.Reason) {
-        while at(.declare) || at(.procedure) || at(.function) {
-            if at(.declare) { try declaration() } else { try packageRoutine(isBody: isBody) }
+    private mutating func parseStandardPackage(isBody: Bool) throws(ClassificationError.Reason) {
+        while isAt(.declare) || isAt(.procedure) || isAt(.function) {
+            if isAt(.declare) { try parseDeclare() } else { try parsePackageRoutine(isBody: isBody) }
             try expect(";")
         }
-        if isBody { try statements(upTo: .end) }
+        if isBody { try parseStatements(upTo: .end) }
         try expect(.end)
-        if token.isName { try qualifiedName() }
+        if token.isName { try parseQualifiedName() }
     }
 
-    private mutating func packageContent(isBody: Bool) throws(ClassificationError.Reason) {
-        while !at(.end), !at(.begin) || !isBody {
-            if at(.procedure) || at(.function) {
-                try packageRoutine(isBody: isBody)
+    private mutating func parseOraclePackage(isBody: Bool) throws(ClassificationError.Reason) {
+        while !isAt(.end), !isAt(.begin) || !isBody {
+            if isAt(.procedure) || isAt(.function) {
+                try parsePackageRoutine(isBody: isBody)
             } else if isBody {
-                try declared()
+                try parseDeclaration()
             } else {
                 throw .unexpectedWord
             }
             try expect(";")
         }
-        if at(.begin) { return try block() }
+        if isAt(.begin) { return try parseBlock() }
         try advance()
-        if token.isName { try qualifiedName() }
+        if token.isName { try parseQualifiedName() }
     }
 
     /// Parses a routine's signature and, in a package body, its implementation unless this is a forward declaration.
-    private mutating func packageRoutine(isBody: Bool) throws(ClassificationError.Reason) {
-        let declaredBefore = locals.count
-        let isFunction = at(.function)
+    private mutating func parsePackageRoutine(isBody: Bool) throws(ClassificationError.Reason) {
+        let declaredBefore = localVariableNames.count
+        let isFunction = isAt(.function)
         try advance()
-        _ = try name()
-        try parameters()
+        _ = try parseName()
+        try parseParameters()
         if isFunction {
-            try expect(lexer.mode.oracle ? .return : .returns)
-            try type()
+            try expect(lexer.mode.isOracleMode ? .return : .returns)
+            try parseDataType()
         }
-        try characteristics()
-        if lexer.mode.oracle {
-            if isBody, try accept(anyOf: .is, .as) { try declaredBlock() }
-        } else if isBody, !atEnd {
-            try bodyStatement()
+        try parseCharacteristics()
+        if lexer.mode.isOracleMode {
+            if isBody, try accept(anyOf: .is, .as) { try parseDeclarationsAndBlock() }
+        } else if isBody, !isAtStatementEnd {
+            try parseBodyStatement()
         }
-        locals.removeLast(locals.count - declaredBefore)
+        localVariableNames.removeLast(localVariableNames.count - declaredBefore)
     }
 }

@@ -5,7 +5,7 @@ extension StatementParser {
     func adminScopeAtVerb() throws(ClassificationError.Reason) -> Classification.AdminScope? {
         switch token.keyword {
         case .create: try adminScopeOfCreate()
-        case .alter, .drop, .rename: try adminScopeOfObject(following().keyword)
+        case .alter, .drop, .rename: try adminScopeOfObject(peekNextToken().keyword)
         case .grant, .revoke: .accounts
         case .set: try adminScopeOfSet()
         case .kill: hasParenthesis ? nil : .connections
@@ -31,7 +31,7 @@ extension StatementParser {
 
     /// SET PASSWORD and SET DEFAULT ROLE accept only literals and names. A further assignment adds another class, so `parseText` drops the scope.
     private func adminScopeOfSet() throws(ClassificationError.Reason) -> Classification.AdminScope? {
-        switch try following().keyword {
+        switch try peekNextToken().keyword {
         case .password, .default: .accounts
         case .statement: nil
         default: hasParenthesis ? nil : .server
@@ -42,7 +42,7 @@ extension StatementParser {
 }
 
 extension Classification.AdminScope {
-    fileprivate var own: StatementClass {
+    fileprivate var statementClass: StatementClass {
         switch self {
         case .server, .connections: .serverAdministration
         case .accounts: .accounts
@@ -50,5 +50,5 @@ extension Classification.AdminScope {
     }
 
     /// The only classes that a statement with this scope may contain.
-    var statementClasses: StatementClasses { StatementClasses(own) }
+    var allowedClasses: StatementClasses { StatementClasses(statementClass) }
 }

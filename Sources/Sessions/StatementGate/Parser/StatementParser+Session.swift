@@ -1,38 +1,38 @@
 extension StatementParser {
-    mutating func session(_ keyword: Keyword) throws(ClassificationError.Reason) {
+    mutating func parseSessionStatement(_ keyword: Keyword) throws(ClassificationError.Reason) {
         switch keyword {
-        case .set: try set()
+        case .set: try parseSet()
         case .use:
             try advance()
-            result.database = try name()
-            try expectEnd()
-            found(.session)
-        case .prepare: try prepare()
-        case .execute: try execute()
+            result.database = try parseName()
+            try expectStatementEnd()
+            record(.session)
+        case .prepare: try parsePrepare()
+        case .execute: try parseExecute()
         case .deallocate:
             try advance()
-            try deallocate()
-        case .lock: try lock()
+            try parseDeallocate()
+        case .lock: try parseLockTables()
         case .unlock:
             try advance()
             guard try accept(anyOf: .table, .tables) else { throw .unexpectedWord }
-            try expectEnd()
-            found(.session, [.unlocksTables, .implicitlyCommits])
+            try expectStatementEnd()
+            record(.session, [.unlocksTables, .implicitlyCommits])
         case .get:
-            try rest(.session, .readsDiagnostics)
+            try recordAndScanRest(.session, .readsDiagnostics)
             // In `GET DIAGNOSTICS @x = …`, the scan records `@x` as read, but it is assigned.
-            if result.facts.contains(.readsUserVariable) { result.facts.formUnion(.assignsUserVariable) }
-        default: try rest(.session)
+            if result.sessionFacts.contains(.readsUserVariable) { result.sessionFacts.formUnion(.assignsUserVariable) }
+        default: try recordAndScanRest(.session)
         }
     }
 
     /// Parses LOCK TABLES a READ, b WRITE.
-    private mutating func lock() throws(ClassificationError.Reason) {
+    private mutating func parseLockTables() throws(ClassificationError.Reason) {
         try advance()
         guard try accept(anyOf: .table, .tables) else { throw .unexpectedWord }
-        found(.session, [.locksTables, .implicitlyCommits])
-        while !atEnd {
-            if at(.write) { result.facts.formUnion(.locksForWriting) }
+        record(.session, [.locksTables, .implicitlyCommits])
+        while !isAtStatementEnd {
+            if isAt(.write) { result.sessionFacts.formUnion(.locksForWriting) }
             try advance()
         }
     }

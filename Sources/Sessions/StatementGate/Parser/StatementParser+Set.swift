@@ -1,123 +1,123 @@
 /// Parses SET, which changes session, local and global variables as well as character sets, passwords and roles.
 extension StatementParser {
-    mutating func set() throws(ClassificationError.Reason) {
+    mutating func parseSet() throws(ClassificationError.Reason) {
         try advance()
         switch token.keyword {
-        case .statement: try setStatement()
+        case .statement: try parseSetStatementFor()
         case .transaction:
-            try setTransaction(global: false)
-            result.setsOnce = true
-        default: try setAssignments()
+            try parseSetTransaction(global: false)
+            result.setsOneShotValue = true
+        default: try parseSetAssignments()
         }
     }
 
     /// Parses SET STATEMENT variable = value, … FOR statement.
-    private mutating func setStatement() throws(ClassificationError.Reason) {
+    private mutating func parseSetStatementFor() throws(ClassificationError.Reason) {
         try advance()
-        let (modeBefore, givenBefore) = (runMode, givenMode)
-        var scope = Scope.unnamed
-        repeat { try assignment(&scope, endingAt: .for) } while try accept(",")
-        result.facts.formUnion(.setsForStatement)
+        let (modeBefore, givenBefore) = (dynamicSQLMode, explicitSQLMode)
+        var scope = Scope.unspecified
+        repeat { try parseAssignment(&scope, endingAt: .for) } while try accept(",")
+        result.sessionFacts.formUnion(.setsForStatement)
         try expect(.for)
         let start = self
-        try nested { (parser) throws(ClassificationError.Reason) in try parser.statement() }
-        if runMode != lexer.mode, !isReadAgain, result.determinism.kinds.contains(.stored) { try readStored(from: start) }
-        (runMode, givenMode) = (modeBefore, givenBefore)
+        try withNestingLimit { (parser) throws(ClassificationError.Reason) in try parser.parseStatement() }
+        if dynamicSQLMode != lexer.mode, !isReparsingBody, result.determinism.ddlKinds.contains(.storedProgram) { try reparseStoredBody(from: start) }
+        (dynamicSQLMode, explicitSQLMode) = (modeBefore, givenBefore)
     }
 
     /// Parses a stored program again, under SET STATEMENT's sql_mode. The server uses the session's mode for the CREATE, but this mode for calls.
-    private mutating func readStored(from start: StatementParser) throws(ClassificationError.Reason) {
-        guard let runMode else { throw .sqlModeInSameText }
+    private mutating func reparseStoredBody(from start: StatementParser) throws(ClassificationError.Reason) {
+        guard let dynamicSQLMode else { throw .sqlModeInSameText }
         var again = start
-        again.lexer.mode = runMode
-        again.isReadAgain = true
-        try again.nested { (parser) throws(ClassificationError.Reason) in try parser.statement() }
-        try again.expectEnd()
+        again.lexer.mode = dynamicSQLMode
+        again.isReparsingBody = true
+        try again.withNestingLimit { (parser) throws(ClassificationError.Reason) in try parser.parseStatement() }
+        try again.expectStatementEnd()
         result.classes.formUnion(again.result.classes)
-        result.facts.formUnion(again.result.facts)
+        result.sessionFacts.formUnion(again.result.sessionFacts)
         result.determinism.formUnion(again.result.determinism)
     }
 
-    private mutating func setAssignments() throws(ClassificationError.Reason) {
+    private mutating func parseSetAssignments() throws(ClassificationError.Reason) {
         if !isInBody { hasOnlyExpressions = true }
-        var scope = Scope.unnamed
+        var scope = Scope.unspecified
         repeat {
-            if at(.global) || at(.session) || at(.local), try following().keyword == .transaction {
-                let global = at(.global)
+            if isAt(.global) || isAt(.session) || isAt(.local), try peekNextToken().keyword == .transaction {
+                let global = isAt(.global)
                 try advance()
-                return try setTransaction(global: global)
+                return try parseSetTransaction(global: global)
             }
-            try assignment(&scope)
+            try parseAssignment(&scope)
         } while try accept(",")
-        try expectEnd()
+        try expectStatementEnd()
     }
 
-    private mutating func setTransaction(global: Bool) throws(ClassificationError.Reason) {
-        while !atEnd {
-            if try accept(.read), at(.write), !global { result.facts.formUnion(.opensForWriting) }
-            if !atEnd { try advance() }
+    private mutating func parseSetTransaction(global: Bool) throws(ClassificationError.Reason) {
+        while !isAtStatementEnd {
+            if try accept(.read), isAt(.write), !global { result.sessionFacts.formUnion(.setsReadWriteMode) }
+            if !isAtStatementEnd { try advance() }
         }
-        if global { found(.serverAdministration) } else { foundTransaction(.setCharacteristics) }
+        if global { record(.serverAdministration) } else { recordTransactionVerb(.setCharacteristics) }
     }
 
     /// Parses one item of a SET list: `name = value`, NAMES, CHARACTER SET, PASSWORD or ROLE.
-    private mutating func assignment(_ scope: inout Scope, endingAt keyword: Keyword? = nil) throws(ClassificationError.Reason) {
+    private mutating func parseAssignment(_ scope: inout Scope, endingAt keyword: Keyword? = nil) throws(ClassificationError.Reason) {
         // SET STATEMENT accepts only system variables.
-        if keyword == nil, scope == .unnamed, isLocal, !at(.names), !at(.password) { return try localAssignment() }
+        if keyword == nil, scope == .unspecified, isAtLocalVariable, !isAt(.names), !isAt(.password) { return try parseLocalAssignment() }
         switch token.keyword {
         case .names:
             try advance()
-            try characterSet()
+            try parseCharacterSet()
         case .character, .charset:
             if try accept(.character) { try expect(.set) } else { try advance() }
-            try characterSet()
+            try parseCharacterSet()
         case .password:
-            try accountSetting()
-        case .default where try following().keyword == .role:
-            try accountSetting()
-        case .role where try following().isNameOrString:
-            found(.session, .setsSessionVariable)
+            try parsePasswordOrDefaultRole()
+        case .default where try peekNextToken().keyword == .role:
+            try parsePasswordOrDefaultRole()
+        case .role where try peekNextToken().isNameOrString:
+            record(.session, .setsSessionVariable)
             try scanToComma()
         default:
-            if token.kind == .userVariable { try userVariable() } else { try systemVariable(&scope, endingAt: keyword) }
+            if token.kind == .userVariable { try parseUserVariableAssignment() } else { try parseSystemAssignment(&scope, endingAt: keyword) }
         }
     }
 
     /// Parses an assignment to a local variable, which has no effect outside the body.
-    private mutating func localAssignment() throws(ClassificationError.Reason) {
-        try qualifiedName()
-        try assignmentSign()
+    private mutating func parseLocalAssignment() throws(ClassificationError.Reason) {
+        try parseQualifiedName()
+        try expectAssignmentOperator()
         try scanToComma()
     }
 
     /// Parses an Oracle-mode assignment without SET. The target is always a variable, never NAMES or PASSWORD.
-    mutating func variableAssignment() throws(ClassificationError.Reason) {
-        if isLocal { return try localAssignment() }
-        var scope = Scope.unnamed
-        try systemVariable(&scope, endingAt: nil)
+    mutating func parseVariableAssignment() throws(ClassificationError.Reason) {
+        if isAtLocalVariable { return try parseLocalAssignment() }
+        var scope = Scope.unspecified
+        try parseSystemAssignment(&scope, endingAt: nil)
     }
 
     /// Parses PASSWORD [FOR account] = value or DEFAULT ROLE name [FOR account]. Here `@` introduces a host.
-    private mutating func accountSetting() throws(ClassificationError.Reason) {
-        try noteAccountDeterminism(setsDefaultRole: at(.default))
-        try noteAccounts(ownUnlessNamed: true)
-        let facts = result.facts
+    private mutating func parsePasswordOrDefaultRole() throws(ClassificationError.Reason) {
+        try analyzeAccountDeterminism(setsDefaultRole: isAt(.default))
+        try detectAccountReferences(ownUnlessNamed: true)
+        let facts = result.sessionFacts
         try scanToComma()
-        result.facts = facts
-        found(.accounts, .implicitlyCommits)
+        result.sessionFacts = facts
+        record(.accounts, .implicitlyCommits)
     }
 
-    private mutating func userVariable() throws(ClassificationError.Reason) {
+    private mutating func parseUserVariableAssignment() throws(ClassificationError.Reason) {
         try advance()
-        try assignmentSign()
-        found(.session, .setsUserVariable)
+        try expectAssignmentOperator()
+        record(.session, .setsUserVariable)
         try scanToComma()
     }
 
     /// The keywords GLOBAL, SESSION and LOCAL also apply to later names in the list. A prefix such as `@@global.` applies only to its own name.
-    private mutating func systemVariable(_ scope: inout Scope, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
-        if at(.global) || at(.session) || at(.local), try following().kind != .assign {
-            scope = at(.global) ? .global : .session
+    private mutating func parseSystemAssignment(_ scope: inout Scope, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
+        if isAt(.global) || isAt(.session) || isAt(.local), try peekNextToken().kind != .assign {
+            scope = isAt(.global) ? .global : .session
             try advance()
         }
         var global = scope == .global
@@ -127,97 +127,97 @@ extension StatementParser {
             try advance()
             place = token.range.lowerBound - (token.kind == .quotedName ? 1 : 0)
         }
-        var name = try variableName()
-        if let prefix = name.first, name.count > 1, SystemVariable.scopes.contains(prefix) {
+        var name = try parseVariableName()
+        if let prefix = name.first, name.count > 1, SystemVariable.scopePrefixes.contains(prefix) {
             global = prefix == "global"
             name.removeFirst()
         } else if let place, name.count == 1 {
-            guard depth == 0 else { throw .untrackedVariable }
-            result.untold.append(place)
+            guard dynamicSQLDepth == 0 else { throw .untrackedVariable }
+            result.unscopedVariableOffsets.append(place)
         }
         // `event_scheduler` has no session scope.
         if name.last == "event_scheduler" { global = true }
-        try assignmentSign()
-        try value(of: name, global: global, endingAt: keyword)
+        try expectAssignmentOperator()
+        try parseAssignedValue(of: name, global: global, endingAt: keyword)
         // A variable set for one statement is restored afterwards.
-        if keyword == nil, !global { found(.session, .setsSessionVariable) }
-        if global { found(.serverAdministration) }
+        if keyword == nil, !global { record(.session, .setsSessionVariable) }
+        if global { record(.serverAdministration) }
     }
 
     /// Parses the value and records the effects of assigning it to the variable.
-    private mutating func value(of name: [String], global: Bool, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
-        let literal = try literalValue(endingAt: keyword)
-        if let variable = name.last { noteSetting(variable, literal, global: global, isForStatement: keyword != nil) }
+    private mutating func parseAssignedValue(of name: [String], global: Bool, endingAt keyword: Keyword?) throws(ClassificationError.Reason) {
+        let literal = try peekLiteralValue(endingAt: keyword)
+        if let variable = name.last { recordSetting(variable, literal, global: global, isForStatement: keyword != nil) }
         try scanToComma(or: keyword)
-        if name.count == 1, SystemVariable.accessModes.contains(name[0]), !global, keyword == nil, !isInBody {
-            if literal == "default" || !SystemVariable.isOn(literal) { result.facts.formUnion(.opensForWriting) }
-        } else if name.contains(where: SystemVariable.isNodeOwned), global || !TrackingSettings.isOwn(name.last, literal) {
-            found(.breaksReplication)
+        if name.count == 1, SystemVariable.accessModeNames.contains(name[0]), !global, keyword == nil, !isInBody {
+            if literal == "default" || !SystemVariable.isOn(literal) { result.sessionFacts.formUnion(.setsReadWriteMode) }
+        } else if name.contains(where: SystemVariable.isNodeOwned), global || !TrackingSettings.isNodeValue(name.last, literal) {
+            record(.breaksReplication)
         }
         guard let variable = name.last else { return }
         switch variable {
-        case "insert_id": result.setsOnce = true
+        case "insert_id": result.setsOneShotValue = true
 
-        case "character_set_client" where !global: try noteCharset(literal)
-        case "sql_mode" where !global: noteMode(literal, isForStatement: keyword != nil)
-        case "autocommit" where !global && keyword == nil: foundTransaction(.setAutocommit(SystemVariable.isOn(literal)))
+        case "character_set_client" where !global: try recordCharsetChange(literal)
+        case "sql_mode" where !global: recordSQLModeChange(literal, isForStatement: keyword != nil)
+        case "autocommit" where !global && keyword == nil: recordTransactionVerb(.setAutocommit(SystemVariable.isOn(literal)))
         default: return
         }
     }
 
     /// Returns the lowercase value if it is a single word, string or number. Returns nil for a local variable, whose value is unknown.
-    private func literalValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> String? {
-        if isLocal { return nil }
-        guard token.isName || token.kind == .string || token.kind == .number, try isWholeValue(endingAt: keyword) else { return nil }
+    private func peekLiteralValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> String? {
+        if isAtLocalVariable { return nil }
+        guard token.isName || token.kind == .string || token.kind == .number, try isSingleTokenValue(endingAt: keyword) else { return nil }
         return String(decoding: lexer.text[token.range].map(lowercased), as: UTF8.self)
     }
 
-    private func isWholeValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> Bool {
-        let next = try following()
+    private func isSingleTokenValue(endingAt keyword: Keyword?) throws(ClassificationError.Reason) -> Bool {
+        let next = try peekNextToken()
         return next.kind == .end || next.isPunctuation(";") || next.isPunctuation(",") || (keyword != nil && next.keyword == keyword)
     }
 
     /// Parses the name or DEFAULT that follows NAMES, CHARACTER SET or CHARSET.
-    private mutating func characterSet() throws(ClassificationError.Reason) {
+    private mutating func parseCharacterSet() throws(ClassificationError.Reason) {
         guard token.isName || token.kind == .string else { throw .unexpectedWord }
-        try noteCharset(at(.default) ? nil : String(decoding: lowercasedContent(token), as: UTF8.self))
+        try recordCharsetChange(isAt(.default) ? nil : String(decoding: lowercasedContent(token), as: UTF8.self))
         try advance()
         if try accept(.collate) {
             guard token.isName || token.kind == .string else { throw .unexpectedWord }
             try advance()
         }
-        found(.session, .setsSessionVariable)
+        record(.session, .setsSessionVariable)
     }
 
     /// Records a change of character set. The name is nil if it is not a literal.
-    private mutating func noteCharset(_ name: String?) throws(ClassificationError.Reason) {
+    private mutating func recordCharsetChange(_ name: String?) throws(ClassificationError.Reason) {
         let charset = name.flatMap(ClientCharset.init(name:))
         if charset == .unreadable { throw .characterSet }
-        if charset != lexer.mode.charset { result.facts.formUnion(.setsCharset) }
+        if charset != lexer.mode.charset { result.sessionFacts.formUnion(.setsCharset) }
     }
 
     /// Records a change of sql_mode for the session or for one statement. The value is nil if it is not a literal.
-    private mutating func noteMode(_ value: String?, isForStatement: Bool) {
+    private mutating func recordSQLModeChange(_ value: String?, isForStatement: Bool) {
         let isNamed = value?.utf8.allSatisfy { isWordByte($0) || $0 == 0x2C } ?? false
         let isNumber = value?.utf8.first.map(isDigit) ?? false
         let mode = isNamed && !isNumber && value != "default" ? value.map { LexicalMode(sqlMode: $0, charset: lexer.mode.charset) } : nil
-        if isForStatement { runMode = mode } else if mode != lexer.mode { result.facts.formUnion(.setsSQLMode) }
+        if isForStatement { dynamicSQLMode = mode } else if mode != lexer.mode { result.sessionFacts.formUnion(.setsSQLMode) }
         // In a stored program or compound statement, a non-literal such as `SET sql_mode=@before` is assumed to restore the earlier mode.
         if isForStatement || isInBody && mode != nil {
-            givenMode = mode == nil ? Self.unknownMode : value?.uppercased().split(separator: ",").map(String.init)
+            explicitSQLMode = mode == nil ? Self.worstCaseSQLMode : value?.uppercased().split(separator: ",").map(String.init)
         }
     }
 
-    private static let unknownMode = [LossySQLMode.affectingStoredPrograms] + LossySQLMode.affectingTables
+    private static let worstCaseSQLMode = [LossySQLMode.affectingStoredPrograms] + LossySQLMode.affectingTables
 
-    private mutating func assignmentSign() throws(ClassificationError.Reason) {
+    private mutating func expectAssignmentOperator() throws(ClassificationError.Reason) {
         if token.kind == .assign { return try advance() }
         try expect("=")
     }
 }
 
 private enum Scope {
-    case unnamed
+    case unspecified
     case session
     case global
 }

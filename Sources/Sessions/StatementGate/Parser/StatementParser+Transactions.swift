@@ -1,74 +1,74 @@
 extension StatementParser {
-    mutating func transaction(_ keyword: Keyword) throws(ClassificationError.Reason) {
+    mutating func parseTransactionStatement(_ keyword: Keyword) throws(ClassificationError.Reason) {
         switch keyword {
-        case .begin: try begin()
-        case .start: try start()
+        case .begin: try parseBegin()
+        case .start: try parseStart()
         case .commit:
             try advance()
-            let chain = try completion()
-            try end(with: .commit(chain: chain))
-        case .rollback: try rollback()
+            let chain = try parseChainAndRelease()
+            try parseEnd(with: .commit(chain: chain))
+        case .rollback: try parseRollback()
         case .savepoint:
             try advance()
-            _ = try name()
-            try end(with: .savepoint)
+            _ = try parseName()
+            try parseEnd(with: .savepoint)
         case .release:
             try advance()
             try expect(.savepoint)
-            _ = try name()
-            try end(with: .releaseSavepoint)
+            _ = try parseName()
+            try parseEnd(with: .releaseSavepoint)
         default:
             try scan()
-            try end(with: .xa)
+            try parseEnd(with: .xa)
         }
     }
 
-    private mutating func end(with verb: TransactionVerb) throws(ClassificationError.Reason) {
-        try expectEnd()
-        foundTransaction(verb)
+    private mutating func parseEnd(with verb: TransactionVerb) throws(ClassificationError.Reason) {
+        try expectStatementEnd()
+        recordTransactionVerb(verb)
     }
 
-    mutating func foundTransaction(_ verb: TransactionVerb) {
+    mutating func recordTransactionVerb(_ verb: TransactionVerb) {
         guard !isInBody else {
             // The node cannot know which branches of a compound statement run, so one with transaction control is classified as a write.
             result.classes.insert(.write)
-            return found(.transaction)
+            return record(.transaction)
         }
-        result.transaction = verb
-        found(.transaction)
+        result.transactionVerb = verb
+        record(.transaction)
     }
 
     /// Parses BEGIN [WORK] or a compound statement: BEGIN NOT ATOMIC, or any BEGIN in Oracle mode.
-    private mutating func begin() throws(ClassificationError.Reason) {
-        if lexer.mode.oracle { return try compound() }
-        if try following().keyword == .not { return try compound() }
+    private mutating func parseBegin() throws(ClassificationError.Reason) {
+        if lexer.mode.isOracleMode { return try parseCompoundStatement() }
+        if try peekNextToken().keyword == .not { return try parseCompoundStatement() }
         try advance()
         _ = try accept(.work)
-        try end(with: .begin(readOnly: false))
+        try parseEnd(with: .begin(readOnly: false))
     }
 
     /// Parses START TRANSACTION or START SLAVE.
-    private mutating func start() throws(ClassificationError.Reason) {
+    private mutating func parseStart() throws(ClassificationError.Reason) {
         try advance()
-        guard try accept(.transaction) else { return try replicationThreads() }
+        guard try accept(.transaction) else { return try parseReplicationControl() }
         var readOnly = false
-        if !atEnd {
+        if !isAtStatementEnd {
             repeat {
                 if try accept(.with) {
                     try expect(.consistent)
                     try expect(.snapshot)
                 } else {
                     try expect(.read)
-                    readOnly = at(.only)
+                    readOnly = isAt(.only)
                     guard try accept(anyOf: .only, .write) else { throw .unexpectedWord }
                 }
             } while try accept(",")
         }
-        try end(with: .begin(readOnly: readOnly))
+        try parseEnd(with: .begin(readOnly: readOnly))
     }
 
     /// Parses [WORK] [AND [NO] CHAIN] [[NO] RELEASE]. Returns true if the transaction is chained.
-    private mutating func completion() throws(ClassificationError.Reason) -> Bool {
+    private mutating func parseChainAndRelease() throws(ClassificationError.Reason) -> Bool {
         _ = try accept(.work)
         var chain = false
         if try accept(.and) {
@@ -79,15 +79,15 @@ extension StatementParser {
         return chain
     }
 
-    private mutating func rollback() throws(ClassificationError.Reason) {
+    private mutating func parseRollback() throws(ClassificationError.Reason) {
         try advance()
         _ = try accept(.work)
         if try accept(.to) {
-            if at(.savepoint), try following().isName { try advance() }
-            _ = try name()
-            return try end(with: .rollbackToSavepoint)
+            if isAt(.savepoint), try peekNextToken().isName { try advance() }
+            _ = try parseName()
+            return try parseEnd(with: .rollbackToSavepoint)
         }
-        let chain = try completion()
-        try end(with: .rollback(chain: chain))
+        let chain = try parseChainAndRelease()
+        try parseEnd(with: .rollback(chain: chain))
     }
 }

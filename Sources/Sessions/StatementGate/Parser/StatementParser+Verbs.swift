@@ -1,72 +1,72 @@
 extension StatementParser {
     /// Parses one statement. The caller consumes the terminator.
-    mutating func statement() throws(ClassificationError.Reason) {
-        if token.isPunctuation("(") { return try rest(.read) }
-        if lexer.mode.oracle, try isAssignment() { return try oracleAssignment() }
-        guard let keyword = token.keyword else { return try directCall() }
+    mutating func parseStatement() throws(ClassificationError.Reason) {
+        if token.isPunctuation("(") { return try recordAndScanRest(.read) }
+        if lexer.mode.isOracleMode, try isAssignment() { return try parseOracleAssignment() }
+        guard let keyword = token.keyword else { return try parseImplicitCall() }
         switch keyword {
         case .select, .values, .show, .help, .table, .insert, .replace, .update, .delete, .with, .call, .do, .handler, .load, .explain, .describe,
             .desc:
-            try data(keyword)
+            try parseDataStatement(keyword)
         case .create, .alter:
-            let advanced = result.facts.contains(.advancesSequence)
-            try definition(keyword)
+            let advanced = result.sessionFacts.contains(.advancesSequence)
+            try parseDDL(keyword)
             // Defining a column default does not advance the sequence.
-            if !advanced { result.facts.remove(.advancesSequence) }
+            if !advanced { result.sessionFacts.remove(.advancesSequence) }
         case .drop, .rename, .truncate, .optimize, .repair, .analyze, .check, .checksum:
-            try definition(keyword)
+            try parseDDL(keyword)
         case .begin, .start, .commit, .rollback, .savepoint, .release, .xa:
-            try transaction(keyword)
+            try parseTransactionStatement(keyword)
         case .set, .use, .prepare, .execute, .deallocate, .lock, .unlock, .signal, .resignal, .get:
-            try session(keyword)
+            try parseSessionStatement(keyword)
         case .grant, .revoke, .flush, .kill, .cache, .backup, .reset, .change, .stop, .purge, .binlog, .install, .uninstall, .shutdown:
-            try administration(keyword)
+            try parseAdminStatement(keyword)
         case .if, .case, .loop, .while, .repeat, .for:
-            try compound()
-        case .declare where lexer.mode.oracle:
-            try compound()
+            try parseCompoundStatement()
+        case .declare where lexer.mode.isOracleMode:
+            try parseCompoundStatement()
         case .delimiter:
             throw .delimiter
         default:
-            try directCall()
+            try parseImplicitCall()
         }
     }
 
-    private mutating func data(_ keyword: Keyword) throws(ClassificationError.Reason) {
+    private mutating func parseDataStatement(_ keyword: Keyword) throws(ClassificationError.Reason) {
         switch keyword {
-        case .show: try show()
-        case .help: try rest(.read)
-        case .with: try with()
+        case .show: try parseShow()
+        case .help: try recordAndScanRest(.read)
+        case .with: try parseWithClause()
         case .call:
-            repeats(.hidden)
-            try rest(.write, .callsRoutine)
-        case .handler: try handler()
-        case .load: try load()
-        case .explain, .describe, .desc: try explain()
+            recordDDLKinds(.callOrDynamicSQL)
+            try recordAndScanRest(.write, .callsRoutine)
+        case .handler: try parseHandler()
+        case .load: try parseLoad()
+        case .explain, .describe, .desc: try parseExplain()
         case .do:
             hasOnlyExpressions = true
-            try rest(.write)
+            try recordAndScanRest(.write)
         case .insert, .replace, .update, .delete:
-            try noteNodeLocalTables()
-            try rest(.write)
-        default: try rest(.read)
+            try detectNodeLocalTables()
+            try recordAndScanRest(.write)
+        default: try recordAndScanRest(.read)
         }
     }
 
-    private mutating func show() throws(ClassificationError.Reason) {
+    private mutating func parseShow() throws(ClassificationError.Reason) {
         try advance()
         if try accept(.count) { try scanParentheses() }
         _ = try accept(anyOf: .global, .session, .local)
-        if at(.variables) { result.facts.formUnion(.listsVariables) }
-        try rest(.read, at(.warnings) || at(.errors) ? .readsDiagnostics : [])
+        if isAt(.variables) { result.sessionFacts.formUnion(.listsVariables) }
+        try recordAndScanRest(.read, isAt(.warnings) || isAt(.errors) ? .readsDiagnostics : [])
     }
 
     /// Parses WITH [RECURSIVE] name [(columns)] AS (query) [CYCLE columns RESTRICT], … statement.
-    private mutating func with() throws(ClassificationError.Reason) {
+    private mutating func parseWithClause() throws(ClassificationError.Reason) {
         try advance()
         _ = try accept(.recursive)
         repeat {
-            _ = try name()
+            _ = try parseName()
             if token.isPunctuation("(") { try scanParentheses() }
             try expect(.as)
             guard token.isPunctuation("(") else { throw .unexpectedWord }
@@ -76,17 +76,17 @@ extension StatementParser {
                 try advance()
             }
         } while try accept(",")
-        if at(.with) { throw .unexpectedWord }
-        try query()
+        if isAt(.with) { throw .unexpectedWord }
+        try parseQuery()
     }
 
     /// Parses the statement that follows WITH, EXPLAIN or ANALYZE.
-    private mutating func query() throws(ClassificationError.Reason) {
-        guard beginsQuery else { throw .unexpectedWord }
-        try statement()
+    private mutating func parseQuery() throws(ClassificationError.Reason) {
+        guard isAtQueryStart else { throw .unexpectedWord }
+        try parseStatement()
     }
 
-    private var beginsQuery: Bool {
+    private var isAtQueryStart: Bool {
         switch token.keyword {
         case .select, .values, .table, .insert, .replace, .update, .delete, .with: true
         default: token.isPunctuation("(")
@@ -94,25 +94,25 @@ extension StatementParser {
     }
 
     /// Parses EXPLAIN statement, EXPLAIN FOR CONNECTION id, or DESCRIBE table [column].
-    private mutating func explain() throws(ClassificationError.Reason) {
+    private mutating func parseExplain() throws(ClassificationError.Reason) {
         try advance()
-        if at(.for) { return try rest(.read) }
-        let following = try following()
-        if at(.extended) || at(.partitions), following.keyword != nil || following.isPunctuation("(") {
+        if isAt(.for) { return try recordAndScanRest(.read) }
+        let following = try peekNextToken()
+        if isAt(.extended) || isAt(.partitions), following.keyword != nil || following.isPunctuation("(") {
             try advance()
             _ = try accept(.all)
         }
         try acceptFormat()
-        if beginsQuery { return try query() }
-        try qualifiedName()
+        if isAtQueryStart { return try parseQuery() }
+        try parseQualifiedName()
         if token.isName || token.kind == .string { try advance() }
-        try expectEnd()
-        found(.read)
+        try expectStatementEnd()
+        record(.read)
     }
 
     /// Consumes an optional FORMAT = name.
     private mutating func acceptFormat() throws(ClassificationError.Reason) {
-        guard at(.format), try following().isPunctuation("=") else { return }
+        guard isAt(.format), try peekNextToken().isPunctuation("=") else { return }
         try advance()
         try advance()
         guard token.isName || token.kind == .string else { throw .unexpectedWord }
@@ -120,33 +120,33 @@ extension StatementParser {
     }
 
     /// Parses ANALYZE TABLE or ANALYZE [FORMAT = JSON] statement. The latter executes the statement.
-    mutating func analyze() throws(ClassificationError.Reason) {
+    mutating func parseAnalyze() throws(ClassificationError.Reason) {
         try advance()
-        if at(.table) || at(.tables) || at(.local) || at(.noWriteToBinlog) { return try rest(.tableDefinition, .implicitlyCommits) }
+        if isAt(.table) || isAt(.tables) || isAt(.local) || isAt(.noWriteToBinlog) { return try recordAndScanRest(.tableDefinition, .implicitlyCommits) }
         try acceptFormat()
-        try query()
+        try parseQuery()
     }
 
-    private mutating func handler() throws(ClassificationError.Reason) {
+    private mutating func parseHandler() throws(ClassificationError.Reason) {
         try advance()
-        try qualifiedName()
-        try rest(.write, at(.open) ? .opensHandler : [])
+        try parseQualifiedName()
+        try recordAndScanRest(.write, isAt(.open) ? .opensHandler : [])
     }
 
     /// Parses LOAD DATA, LOAD XML or LOAD INDEX INTO CACHE.
-    private mutating func load() throws(ClassificationError.Reason) {
+    private mutating func parseLoad() throws(ClassificationError.Reason) {
         try advance()
-        if at(.index) { return try rest(.serverAdministration) }
+        if isAt(.index) { return try recordAndScanRest(.serverAdministration) }
         guard try accept(anyOf: .data, .xml) else { throw .unexpectedWord }
         _ = try accept(anyOf: .lowPriority, .concurrent)
         let isLocal = try accept(.local)
         try expect(.infile)
-        try rest(.write)
+        try recordAndScanRest(.write)
         if isLocal {
             result.loadsClientFile = !result.classes.contains(.serverFiles)
-            found(.serverFiles)
+            record(.serverFiles)
         }
         // Fields can be loaded into user variables, which retain the values of the last row.
-        if result.facts.contains(.readsUserVariable) { result.facts.formUnion(.assignsUserVariable) }
+        if result.sessionFacts.contains(.readsUserVariable) { result.sessionFacts.formUnion(.assignsUserVariable) }
     }
 }

@@ -5,65 +5,65 @@ struct StatementParser {
     var lexer: Lexer
     /// The current token, not yet consumed.
     var token = Token()
-    let prepared: PreparedStatements
+    let preparedInSession: PreparedStatements
     /// The statements that this text itself prepares.
-    var preparedHere = PreparedStatements()
-    let reading: VersionCommentPass
+    var preparedInText = PreparedStatements()
+    let versionCommentPass: VersionCommentPass
     /// The number of dynamic SQL literals that enclose this text.
-    let depth: Int
+    let dynamicSQLDepth: Int
     /// The number of statements that enclose the current token.
-    var nesting = 0
+    var nestingDepth = 0
     /// Whether the parser is in a compound statement or stored program, whose statements may run in any order or not at all.
     var isInBody = false
     /// Whether the text names `mysql.global_priv` or a table in the `ddbnode` database.
     var namesNodeOwnedTable = false
     /// The mode in which the server will parse this text's dynamic SQL, or nil if it is unknown. SET STATEMENT sql_mode=… changes it.
-    var runMode: LexicalMode?
+    var dynamicSQLMode: LexicalMode?
     /// Whether a stored program is being parsed a second time, under the sql_mode of an enclosing SET STATEMENT.
-    var isReadAgain = false
+    var isReparsingBody = false
     /// The sql_mode flags that the text itself sets for its statements, or nil if the session's sql_mode applies.
-    var givenMode: [String]?
+    var explicitSQLMode: [String]?
     /// Whether any dynamic SQL literal was parsed, and whether any contained non-ASCII bytes.
     var dynamicLiteralsSeen = (any: false, foreign: false)
     /// The lowercase names of the local variables in scope.
-    var locals: [[UInt8]] = []
+    var localVariableNames: [[UInt8]] = []
     /// Set for DO and SET, which contain only expressions, so a name before a parenthesis is always a function call.
     var hasOnlyExpressions = false
     /// Whether a dot precedes the token, which makes it part of a qualified name.
     private(set) var isAfterDot = false
     var result = Classification()
 
-    static let nestingMax = 32
+    static let nestingDepthMax = 32
 
     init(lexer: Lexer, prepared: PreparedStatements, reading: VersionCommentPass, depth: Int) {
         self.lexer = lexer
-        runMode = lexer.mode
-        self.prepared = prepared
-        self.reading = reading
-        self.depth = depth
+        dynamicSQLMode = lexer.mode
+        self.preparedInSession = prepared
+        self.versionCommentPass = reading
+        self.dynamicSQLDepth = depth
     }
 
     /// Parses the whole text, a sequence of statements separated by semicolons.
-    mutating func text() throws(ClassificationError.Reason) -> Classification {
+    mutating func parseText() throws(ClassificationError.Reason) -> Classification {
         try advance()
         while true {
             while token.isPunctuation(";") { try advance() }
             guard token.kind != .end else { break }
             result.statementCount += 1
             let office = result.statementCount == 1 ? try adminScopeAtVerb() : nil
-            try statement()
-            guard atEnd else { throw .unexpectedWord }
-            result.office = office.flatMap { result.classes == $0.statementClasses ? $0 : nil }
+            try parseStatement()
+            guard isAtStatementEnd else { throw .unexpectedWord }
+            result.adminScope = office.flatMap { result.classes == $0.allowedClasses ? $0 : nil }
         }
         if result.statementCount == 0 {
             guard lexer.hasPassedComment else { throw .empty }
             // The server treats a text with only comments as a statement that does nothing.
             result.statementCount = 1
-            found(.read)
+            record(.read)
         }
         // In other statements than queries, DO and SET, `name(` may start a column list instead of a call, and `callsFunction` is not needed.
-        if !hasOnlyExpressions, !result.classes.isSubset(of: Self.queries) { result.facts.subtract(.callsFunction) }
-        if namesNodeOwnedTable, !result.classes.isDisjoint(with: Self.changing) { found(.breaksReplication) }
+        if !hasOnlyExpressions, !result.classes.isSubset(of: Self.queries) { result.sessionFacts.subtract(.callsFunction) }
+        if namesNodeOwnedTable, !result.classes.isDisjoint(with: Self.modifyingClasses) { record(.breaksReplication) }
         if result.statementCount > 1 {
             result.dynamicText = nil
             try refuseLexicalChange()
@@ -73,8 +73,8 @@ struct StatementParser {
 
     /// Refuses a text that changes sql_mode or the character set, because the server would parse the rest under different rules.
     private func refuseLexicalChange() throws(ClassificationError.Reason) {
-        if result.facts.contains(.setsSQLMode) { throw .sqlModeInSameText }
-        if result.facts.contains(.setsCharset), lexer.text.contains(where: { $0 >= 0x80 }) { throw .charsetInSameText }
+        if result.sessionFacts.contains(.setsSQLMode) { throw .sqlModeInSameText }
+        if result.sessionFacts.contains(.setsCharset), lexer.text.contains(where: { $0 >= 0x80 }) { throw .charsetInSameText }
     }
 
     // MARK: Consuming tokens
@@ -83,70 +83,70 @@ struct StatementParser {
     mutating func advance() throws(ClassificationError.Reason) {
         isAfterDot = token.kind == .punctuation && token.byte == UInt8(ascii: ".")
         token = try lexer.next()
-        mixIntoShape()
-        if token.isName, token.range.count == Self.internalDatabaseName.count { try noteDatabase() }
+        updateShapeHash()
+        if token.isName, token.range.count == Self.internalDatabaseName.count { try detectInternalDatabase() }
     }
 
     /// Hashes the token with FNV-1a, counting a literal as one byte. Source: http://www.isthe.com/chongo/tech/comp/fnv/
     @inline(__always)
-    private mutating func mixIntoShape() {
-        var shape = result.shape
+    private mutating func updateShapeHash() {
+        var shape = result.shapeHash
         switch token.kind {
-        case .string, .number, .end: shape = (shape ^ 1) &* Self.shapePrime
-        case .punctuation, .assign, .systemVariable: shape = (shape ^ UInt64(token.byte)) &* Self.shapePrime
+        case .string, .number, .end: shape = (shape ^ 1) &* Self.fnvPrime
+        case .punctuation, .assign, .systemVariable: shape = (shape ^ UInt64(token.byte)) &* Self.fnvPrime
         case .word, .quotedName, .userVariable:
-            for byte in lexer.text[token.range] { shape = (shape ^ UInt64(byte)) &* Self.shapePrime }
-            if token.range.count == Self.grantTable.count { noteGrantTable() }
-            if token.range.count == 16 || token.range.count == 17 { noteVariableTable() }
+            for byte in lexer.text[token.range] { shape = (shape ^ UInt64(byte)) &* Self.fnvPrime }
+            if token.range.count == Self.grantTable.count { detectGrantTable() }
+            if token.range.count == 16 || token.range.count == 17 { detectVariableTable() }
             // Hash a separator between consecutive names.
-            shape = (shape ^ 2) &* Self.shapePrime
+            shape = (shape ^ 2) &* Self.fnvPrime
         }
-        result.shape = shape
+        result.shapeHash = shape
     }
 
     /// The table that stores the accounts of all nodes.
     private static let grantTable = Array("global_priv".utf8)
 
-    private mutating func noteGrantTable() {
+    private mutating func detectGrantTable() {
         if lexer.text[token.range].lazy.map(lowercased).elementsEqual(Self.grantTable) { namesNodeOwnedTable = true }
     }
 
     /// The information_schema tables that list server variables. `updateShapeHash` relies on each name being 16 or 17 bytes long.
     private static let variableTables = ["global_variables", "session_variables", "system_variables"].map { Array($0.utf8) }
 
-    private mutating func noteVariableTable() {
+    private mutating func detectVariableTable() {
         let name = lexer.text[token.range].lazy.map(lowercased)
-        if Self.variableTables.contains(where: { name.elementsEqual($0) }) { result.facts.formUnion(.listsVariables) }
+        if Self.variableTables.contains(where: { name.elementsEqual($0) }) { result.sessionFacts.formUnion(.listsVariables) }
     }
 
     /// The database that stores node IDs and epochs.
     static let internalDatabaseName = Array("ddbnode".utf8)
 
-    private mutating func noteDatabase() throws(ClassificationError.Reason) {
+    private mutating func detectInternalDatabase() throws(ClassificationError.Reason) {
         guard lexer.text[token.range].lazy.map(lowercased).elementsEqual(Self.internalDatabaseName) else { return }
-        if try following().isPunctuation(".") { namesNodeOwnedTable = true }
+        if try peekNextToken().isPunctuation(".") { namesNodeOwnedTable = true }
     }
 
-    private static let changing = StatementClasses(
+    private static let modifyingClasses = StatementClasses(
         rawValue: [StatementClass.write, .tableDefinition, .drop].reduce(0) { $0 | 1 << UInt16($1.rawValue) })
 
     private static let queries: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead)]
 
-    private static let shapePrime: UInt64 = 0x0000_0100_0000_01b3
+    private static let fnvPrime: UInt64 = 0x0000_0100_0000_01b3
 
-    func following() throws(ClassificationError.Reason) -> Token {
+    func peekNextToken() throws(ClassificationError.Reason) -> Token {
         var ahead = lexer
         return try ahead.next()
     }
 
     /// Whether the current token is a semicolon or the end of the text.
-    var atEnd: Bool { token.kind == .end || token.isPunctuation(";") }
+    var isAtStatementEnd: Bool { token.kind == .end || token.isPunctuation(";") }
 
-    func at(_ keyword: Keyword) -> Bool { token.keyword == keyword }
+    func isAt(_ keyword: Keyword) -> Bool { token.keyword == keyword }
 
     /// Consumes the current token if it is the keyword.
     mutating func accept(_ keyword: Keyword) throws(ClassificationError.Reason) -> Bool {
-        guard at(keyword) else { return false }
+        guard isAt(keyword) else { return false }
         try advance()
         return true
     }
@@ -172,12 +172,12 @@ struct StatementParser {
         guard try accept(character) else { throw .unexpectedWord }
     }
 
-    func expectEnd() throws(ClassificationError.Reason) {
-        guard atEnd else { throw .unexpectedWord }
+    func expectStatementEnd() throws(ClassificationError.Reason) {
+        guard isAtStatementEnd else { throw .unexpectedWord }
     }
 
     /// Consumes one identifier and returns it without quotes.
-    mutating func name() throws(ClassificationError.Reason) -> [UInt8] {
+    mutating func parseName() throws(ClassificationError.Reason) -> [UInt8] {
         guard token.isName else { throw .unexpectedWord }
         let spelled = token.kind == .quotedName ? lexer.decoded(token) : Array(lexer.text[token.range])
         try advance()
@@ -185,16 +185,16 @@ struct StatementParser {
     }
 
     /// Consumes an identifier that MariaDB compares by collation. Only ASCII is accepted, because equality is otherwise uncertain.
-    mutating func asciiName() throws(ClassificationError.Reason) -> [UInt8] {
-        let spelled = try name()
+    mutating func parseASCIIName() throws(ClassificationError.Reason) -> [UInt8] {
+        let spelled = try parseName()
         guard spelled.allSatisfy({ $0 < 0x80 }) else { throw .strayCharacter }
         return spelled
     }
 
     /// Consumes `name`, `name.name` and so on.
-    mutating func qualifiedName() throws(ClassificationError.Reason) {
-        _ = try name()
-        while try accept(".") { _ = try name() }
+    mutating func parseQualifiedName() throws(ClassificationError.Reason) {
+        _ = try parseName()
+        while try accept(".") { _ = try parseName() }
     }
 
     /// Consumes an optional IF EXISTS or IF NOT EXISTS.
@@ -206,14 +206,14 @@ struct StatementParser {
 
     // MARK: Recording results
 
-    mutating func found(_ statementClass: StatementClass, _ facts: SessionFacts = []) {
+    mutating func record(_ statementClass: StatementClass, _ facts: SessionFacts = []) {
         result.classes.insert(statementClass)
-        result.facts.formUnion(facts)
+        result.sessionFacts.formUnion(facts)
     }
 
     /// Records the class and facts, then scans the rest of the statement without following its grammar.
-    mutating func rest(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
-        found(statementClass, facts)
+    mutating func recordAndScanRest(_ statementClass: StatementClass, _ facts: SessionFacts = []) throws(ClassificationError.Reason) {
+        record(statementClass, facts)
         try scan()
     }
 }

@@ -14,34 +14,34 @@ package func decide(
     case .failure(let unsorted):
         return .refuse(refusal(of: unsorted))
     case .success(let classification):
-        if classification.statementCount > 1, !options.multiStatements {
+        if classification.statementCount > 1, !options.allowsMultipleStatements {
             let message = "a request may contain one statement, but this one has \(classification.statementCount); send them one by one"
             return .refuse(Refusal(code: .multipleStatements, message: message))
         }
         let verdict = decide(classification, role: role, options: options, master: master())
         if case .refuse = verdict { return verdict }
-        if classification.facts.contains(.changesSystemTable) || options.isInSystemDatabase && classification.facts.contains(.mayChangeSystemTable) {
+        if classification.sessionFacts.contains(.changesSystemTable) || options.isInSystemDatabase && classification.sessionFacts.contains(.mayChangeSystemTable) {
             return .refuse(systemTableRefusal)
         }
-        return refusal(of: classification, session(), options.values).map { .refuse($0) } ?? verdict
+        return refusal(of: classification, session(), options.serverDefaults).map { .refuse($0) } ?? verdict
     }
 }
 
 private func decide(_ classification: Classification, role: Role, options: GateOptions, master: @autoclosure () -> String) -> GateDecision {
-    if classification.killTarget != nil { return .run }
+    if classification.killTargetRange != nil { return .run }
     var strictest = RuleTable.Action.run
     var refused: StatementClass?
     var classes = classification.classes
-    if options.clientFiles, classification.loadsClientFile, classification.statementCount == 1 { classes.remove(StatementClasses(.serverFiles)) }
+    if options.clientSendsFiles, classification.loadsClientFile, classification.statementCount == 1 { classes.remove(StatementClasses(.serverFiles)) }
     for statementClass in StatementClass.byRank where classes.contains(statementClass) {
-        let action = RuleTable.action(for: statementClass, role: role).resolved(options)
+        let action = RuleTable.action(for: statementClass, role: role).resolvingFileAccess(options)
         if action.strictness >= strictest.strictness { (strictest, refused) = (action, statementClass) }
     }
     if case .refuse = strictest {
-    } else if isNodeOwned(classification, role, options) {
+    } else if changesNodeOwnedState(classification, role, options) {
         return .refuse(Refusal(code: .nodeOwned, message: explanation(for: .breaksReplication, role: role, master: master())))
     }
-    if role == .slave, classification.facts.contains(.locksForWriting), strictest == .inSession { return .forward }
+    if role == .slave, classification.sessionFacts.contains(.locksForWriting), strictest == .inSession { return .forward }
     switch strictest {
     case .run, .runIfFilesAllowed: return .run
     case .inSession: return .inSession
@@ -58,16 +58,16 @@ private let systemTableRefusal = Refusal(
         + "and move accounts with CREATE USER and GRANT")
 
 /// Checks the rules that depend on more than the class: sessions on a slave stay read-only, and a shared account cannot be changed.
-private func isNodeOwned(_ classification: Classification, _ role: Role, _ options: GateOptions) -> Bool {
+private func changesNodeOwnedState(_ classification: Classification, _ role: Role, _ options: GateOptions) -> Bool {
     // SET TRANSACTION READ WRITE alone is allowed: the slave undoes it locally before the next statement, and applies it on the master.
-    (role == .slave && classification.facts.contains(.opensForWriting) && classification.statementCount > 1)
-        || (options.sharesAccount && classification.facts.contains(.changesOwnAccount))
+    (role == .slave && classification.sessionFacts.contains(.setsReadWriteMode) && classification.statementCount > 1)
+        || (options.usesSharedAccount && classification.sessionFacts.contains(.changesOwnAccount))
 }
 
 extension RuleTable.Action {
-    fileprivate func resolved(_ options: GateOptions) -> RuleTable.Action {
+    fileprivate func resolvingFileAccess(_ options: GateOptions) -> RuleTable.Action {
         guard self == .runIfFilesAllowed else { return self }
-        return options.files ? .run : .refuse(.files)
+        return options.allowsServerFiles ? .run : .refuse(.files)
     }
 
     fileprivate var strictness: Int {

@@ -26,7 +26,7 @@ package struct EndpointVariables: Sendable, Equatable {
     package init(socket: String = "", host: String = "", port: UInt16 = 0) { (self.socket, self.host, self.port) = (socket, host, port) }
 
     /// The value as SHOW VARIABLES prints it.
-    package func text(_ name: Name) -> String {
+    package func displayValue(_ name: Name) -> String {
         switch name {
         case .socket: socket
         case .bindAddress, .reportHost: host
@@ -37,7 +37,7 @@ package struct EndpointVariables: Sendable, Equatable {
     }
 
     /// Returns the SQL with references such as `@@socket` replaced by the node's values, or nil if none. NAME_CONST keeps the result column's name.
-    package func substituted(in sql: [UInt8], _ what: Classification) -> [UInt8]? {
+    package func substitutingReferences(in sql: [UInt8], _ what: Classification) -> [UInt8]? {
         // DDL is replicated as text, so it must not contain one node's values.
         guard !what.endpointReferences.isEmpty, !what.classes.contains(.tableDefinition) else { return nil }
         var result = sql
@@ -45,15 +45,15 @@ package struct EndpointVariables: Sendable, Equatable {
             let written = sql[reference.range]
             let isPlain = written.allSatisfy { isWordByte($0) || $0 == UInt8(ascii: "@") || $0 == UInt8(ascii: ".") }
             let column = isPlain ? String(decoding: written, as: UTF8.self) : "@@\(reference.name.rawValue)"
-            result.replaceSubrange(reference.range, with: " NAME_CONST('\(column)',\(literal(reference.name)))".utf8)
+            result.replaceSubrange(reference.range, with: " NAME_CONST('\(column)',\(sqlLiteral(reference.name)))".utf8)
         }
         return result
     }
 
-    private func literal(_ name: Name) -> String {
+    private func sqlLiteral(_ name: Name) -> String {
         switch name {
-        case .socket, .bindAddress, .reportHost: "_utf8mb4 x'\(text(name).utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
-        case .port, .reportPort, .extraPort: text(name)
+        case .socket, .bindAddress, .reportHost: "_utf8mb4 x'\(displayValue(name).utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
+        case .port, .reportPort, .extraPort: displayValue(name)
         case .skipNetworking: port == 0 ? "1" : "0"
         }
     }

@@ -1,24 +1,24 @@
 /// The configuration and session state that determine whether a statement is allowed.
 package struct GateOptions: Sendable, Hashable {
-    package var multiStatements: Bool
+    package var allowsMultipleStatements: Bool
     /// Whether statements on the master may read or write the server's files.
-    package var files: Bool
+    package var allowsServerFiles: Bool
     /// Whether the client itself sends the file for LOAD DATA LOCAL.
-    package var clientFiles = false
+    package var clientSendsFiles = false
     /// The session's current database is `mysql`.
     package var isInSystemDatabase = false
     /// Whether all clients' statements run under one database account of the node, which clients may not change.
-    package var sharesAccount: Bool
+    package var usesSharedAccount: Bool
     /// The server's defaults for the variables that affect DDL.
-    package var values: ServerVariableDefaults
+    package var serverDefaults: ServerVariableDefaults
 
     package init(
         multiStatements: Bool = false, files: Bool = false, sharesAccount: Bool = false, values: ServerVariableDefaults = ServerVariableDefaults()
     ) {
-        self.multiStatements = multiStatements
-        self.files = files
-        self.sharesAccount = sharesAccount
-        self.values = values
+        self.allowsMultipleStatements = multiStatements
+        self.allowsServerFiles = files
+        self.usesSharedAccount = sharesAccount
+        self.serverDefaults = values
     }
 }
 

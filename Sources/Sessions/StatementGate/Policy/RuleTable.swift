@@ -82,8 +82,8 @@ package enum RuleTable {
             onMaster: .run, onSlave: .refuse(.dynamic)),
     ]
 
-    private static let onMaster = actions(\.onMaster)
-    private static let onSlave = actions(\.onSlave)
+    private static let masterActions = actions(\.onMaster)
+    private static let slaveActions = actions(\.onSlave)
 
     /// Returns one role's actions as an array indexed by statement class, so that the lookup for each statement is fast.
     private static func actions(_ column: KeyPath<Rule, Action>) -> [Action] {
@@ -92,8 +92,8 @@ package enum RuleTable {
 
     package static func action(for statementClass: StatementClass, role: Role) -> Action {
         switch role {
-        case .master: onMaster[statementClass.rawValue]
-        case .slave: onSlave[statementClass.rawValue]
+        case .master: masterActions[statementClass.rawValue]
+        case .slave: slaveActions[statementClass.rawValue]
         }
     }
 }

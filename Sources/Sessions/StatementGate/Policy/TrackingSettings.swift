@@ -5,17 +5,17 @@
 package struct TrackingSettings: Sendable, Equatable {
     package enum Variables: Sendable, Equatable {
         case all
-        case usual
+        case serverDefault
         case named(Set<String>)
     }
 
-    package private(set) var sql: [UInt8]
+    package private(set) var rewrittenSQL: [UInt8]
     /// The variables that the client wants tracked, or nil if the statement does not set them.
     package private(set) var variables: Variables?
-    package private(set) var schema: Bool?
-    package private(set) var stateChange: Bool?
+    package private(set) var tracksSchema: Bool?
+    package private(set) var tracksStateChange: Bool?
 
-    private static let prefix = Array("session_track_".utf8)
+    private static let variablePrefix = Array("session_track_".utf8)
     /// The value of `session_track_system_variables` on a node's connections: all variables, with two registered first.
     ///
     /// MariaDB 11.8 reports all variables that share their storage under the name that was registered first. `last_gtid` shares with
@@ -28,22 +28,22 @@ package struct TrackingSettings: Sendable, Equatable {
     }
 
     /// The values that the node's connections use.
-    static let own = ["session_track_schema": "1", "session_track_state_change": "1", "session_track_system_variables": trackedVariables]
+    static let nodeValues = ["session_track_schema": "1", "session_track_state_change": "1", "session_track_system_variables": trackedVariables]
 
     /// Whether the assignment sets the node's own value. `value` is the content of a literal, or nil for any other expression.
-    static func isOwn(_ name: String?, _ value: String?) -> Bool {
-        guard let name, let value, let own = own[name] else { return false }
+    static func isNodeValue(_ name: String?, _ value: String?) -> Bool {
+        guard let name, let value, let own = nodeValues[name] else { return false }
         return own == value || own == "'\(value)'" || own == trackedVariables && value == "*"
     }
 
     /// Returns nil if the text sets no tracking variable for its session.
     package init?(_ sql: [UInt8], mode: LexicalMode) {
-        guard sql.first(where: { $0 > 0x20 }).map(lowercased) == UInt8(ascii: "s"), sql.count > Self.prefix.count else { return nil }
-        self.sql = []
-        guard (try? sql.withUnsafeBytes { (text) throws(ClassificationError.Reason) in try read(text, mode) }) ?? false else { return nil }
+        guard sql.first(where: { $0 > 0x20 }).map(lowercased) == UInt8(ascii: "s"), sql.count > Self.variablePrefix.count else { return nil }
+        self.rewrittenSQL = []
+        guard (try? sql.withUnsafeBytes { (text) throws(ClassificationError.Reason) in try parseAndRewrite(text, mode) }) ?? false else { return nil }
     }
 
-    private mutating func read(_ text: UnsafeRawBufferPointer, _ mode: LexicalMode) throws(ClassificationError.Reason) -> Bool {
+    private mutating func parseAndRewrite(_ text: UnsafeRawBufferPointer, _ mode: LexicalMode) throws(ClassificationError.Reason) -> Bool {
         var lexer = Lexer(text, mode: mode, assumedVersion: nil)
         guard try lexer.next().keyword == .set else { return false }
         var (copied, depth, isValue) = (0, 0, false)
@@ -58,22 +58,22 @@ package struct TrackingSettings: Sendable, Equatable {
             let name = String(decoding: text[token.range].map(lowercased), as: UTF8.self)
             // A client may not set tracking variables globally or for a single statement.
             if name == "global" || name == "statement" { return false }
-            guard let own = Self.own[name], try Self.isAssignment(lexer.next()) else { continue }
+            guard let own = Self.nodeValues[name], try Self.isAssignment(lexer.next()) else { continue }
             let start = lexer.position
-            let (literal, end) = try Self.value(&lexer)
-            note(name, literal)
-            sql += text[copied..<start] + Array(" \(own)".utf8)
+            let (literal, end) = try Self.readValue(&lexer)
+            recordSetting(name, literal)
+            rewrittenSQL += text[copied..<start] + Array(" \(own)".utf8)
             copied = end
         }
         guard copied > 0 else { return false }
-        sql += text[copied...]
+        rewrittenSQL += text[copied...]
         return true
     }
 
     private static func isAssignment(_ token: Token) -> Bool { token.kind == .assign || token.isPunctuation("=") }
 
     /// Consumes a value up to the next comma or the end. Also returns its text if it is a single word, string or number.
-    private static func value(_ lexer: inout Lexer) throws(ClassificationError.Reason) -> (literal: String?, end: Int) {
+    private static func readValue(_ lexer: inout Lexer) throws(ClassificationError.Reason) -> (literal: String?, end: Int) {
         var (depth, count, literal) = (0, 0, String?.none)
         while true {
             let end = lexer.position
@@ -88,14 +88,14 @@ package struct TrackingSettings: Sendable, Equatable {
         }
     }
 
-    private mutating func note(_ name: String, _ value: String?) {
+    private mutating func recordSetting(_ name: String, _ value: String?) {
         switch name {
-        case "session_track_schema": schema = SystemVariable.isOn(value)
-        case "session_track_state_change": stateChange = value != "default" && SystemVariable.isOn(value)
+        case "session_track_schema": tracksSchema = SystemVariable.isOn(value)
+        case "session_track_state_change": tracksStateChange = value != "default" && SystemVariable.isOn(value)
         default:
             guard let value, !value.contains("*") else { return variables = .all }
             let names = value.split(separator: ",").map { String($0.filter { $0 != " " }) }
-            variables = value == "default" ? .usual : .named(Set(names))
+            variables = value == "default" ? .serverDefault : .named(Set(names))
         }
     }
 }

@@ -10,65 +10,65 @@ package final class BinlogFileCursor: @unchecked Sendable {
     private static let chunkBytes = 512 << 10
 
     private let directory: String
-    private let end: Position
+    private let endPosition: Position
     /// Nil before the first read.
-    private var paths: ArraySlice<String>?
+    private var remainingPaths: ArraySlice<String>?
     private var reader: BinlogFileReader?
-    private var groups = GroupTracker()
-    private var isSkipping = false
+    private var groupTracker = GroupTracker()
+    private var isSkippingTransaction = false
     /// The last complete transaction read.
-    private var last: Position
-    private var rest: ArraySlice<UInt8> = []
+    private var lastTransaction: Position
+    private var undeliveredBytes: ArraySlice<UInt8> = []
 
     package init(_ directory: String, after position: Position, upTo end: Position) {
         self.directory = directory
-        self.end = end
-        last = position
+        self.endPosition = end
+        lastTransaction = position
     }
 
     /// Returns the files starting with the last one that begins at or before `lastTransaction`.
-    private func found() throws(JournalProblem) -> ArraySlice<String> {
+    private func findPathsToRead() throws(JournalProblem) -> ArraySlice<String> {
         let all = try BinlogFiles(directory).paths
-        for index in all.indices.reversed() where try BinlogFiles.historyBefore(all[index]).end <= last { return all[index...] }
-        throw .notInBinlog(directory: directory, last)
+        for index in all.indices.reversed() where try BinlogFiles.historyBefore(all[index]).end <= lastTransaction { return all[index...] }
+        throw .notInBinlog(directory: directory, lastTransaction)
     }
 
     /// Returns a chunk of complete transactions, or the next piece of a larger one. Throws if the files end too early.
-    package func read() throws(JournalProblem) -> LogChunk {
-        let isMore = !rest.isEmpty
-        if !isMore { rest = try readTransactions()[...] }
-        defer { rest = rest.dropFirst(Self.chunkBytes) }
-        return LogChunk(events: Array(rest.prefix(Self.chunkBytes)), isMore: isMore, last: rest.count > Self.chunkBytes ? nil : last)
+    package func readChunk() throws(JournalProblem) -> LogChunk {
+        let isMore = !undeliveredBytes.isEmpty
+        if !isMore { undeliveredBytes = try readTransactions()[...] }
+        defer { undeliveredBytes = undeliveredBytes.dropFirst(Self.chunkBytes) }
+        return LogChunk(events: Array(undeliveredBytes.prefix(Self.chunkBytes)), isMore: isMore, last: undeliveredBytes.count > Self.chunkBytes ? nil : lastTransaction)
     }
 
     private func readTransactions() throws(JournalProblem) -> [UInt8] {
-        if paths == nil { paths = try found() }
+        if remainingPaths == nil { remainingPaths = try findPathsToRead() }
         var out: [UInt8] = []
-        while last < end, out.count < Self.chunkBytes || groups.openGroup != nil {
-            guard let event = try next() else { break }
-            switch try event.step(&groups) {
-            case .formatDescription: out += try event.format().served
+        while lastTransaction < endPosition, out.count < Self.chunkBytes || groupTracker.openGroup != nil {
+            guard let event = try nextEvent() else { break }
+            switch try event.classify(&groupTracker) {
+            case .formatDescription: out += try event.parseFormatDescription().bytesForNewReplica
             case .groupBegan(let gtid):
-                isSkipping = gtid.sequence <= last.sequence || gtid.writer == nil
-                guard isSkipping || last.isFollowed(by: gtid) else { throw event.damaged(.gap(gtid, after: last)) }
-                if !isSkipping { out += event.bytes }
-            case .groupContinued: if !isSkipping { out += event.bytes }
+                isSkippingTransaction = gtid.sequence <= lastTransaction.sequence || gtid.writer == nil
+                guard isSkippingTransaction || lastTransaction.isFollowed(by: gtid) else { throw event.damageError(.gap(gtid, after: lastTransaction)) }
+                if !isSkippingTransaction { out += event.bytes }
+            case .groupContinued: if !isSkippingTransaction { out += event.bytes }
             case .groupEnded(let gtid):
-                guard !isSkipping else { continue }
+                guard !isSkippingTransaction else { continue }
                 out += event.bytes
-                last = Position(gtid)
+                lastTransaction = Position(gtid)
             case .ignored: break
             }
         }
-        guard !out.isEmpty else { throw .notInBinlog(directory: directory, end) }
+        guard !out.isEmpty else { throw .notInBinlog(directory: directory, endPosition) }
         return out
     }
 
-    private func next() throws(JournalProblem) -> BinlogFileReader.Event? {
+    private func nextEvent() throws(JournalProblem) -> BinlogFileReader.Event? {
         while true {
             if reader == nil {
-                guard let path = paths?.popFirst() else { return nil }
-                groups.reset()
+                guard let path = remainingPaths?.popFirst() else { return nil }
+                groupTracker.reset()
                 reader = try BinlogFileReader(path)
             }
             if let event = try reader?.next() {

@@ -27,7 +27,7 @@ package struct BinlogFiles {
     }
 
     /// Returns the files from the crash recovery checkpoint on. All transactions in earlier files are durable in the tables.
-    func sinceCheckpoint() throws(JournalProblem) -> ArraySlice<String> {
+    func pathsSinceCheckpoint() throws(JournalProblem) -> ArraySlice<String> {
         for path in paths.reversed() {
             guard let named = try lastCheckpoint(in: path, isNewest: path == paths.last) else { continue }
             guard let first = paths.firstIndex(where: { $0.hasSuffix("/" + named) }) else { throw .checkpointMissing(file: path, named: named) }
@@ -46,15 +46,15 @@ package struct BinlogFiles {
 
     package func newestFormat() throws(JournalProblem) -> FormatDescription {
         var reader = try BinlogFileReader(paths[paths.count - 1])
-        guard let event = try reader.next() else { throw .noStateAtHead(file: reader.path) }
-        return try event.format()
+        guard let event = try reader.next() else { throw .noGTIDListInHeader(file: reader.path) }
+        return try event.parseFormatDescription()
     }
 
     private func lastCheckpoint(in path: String, isNewest: Bool) throws(JournalProblem) -> String? {
         var found: String?
         try forEachEvent(of: path, isNewest: isNewest) { event throws(JournalProblem) in
             guard event.header.type == .binlogCheckpoint else { return }
-            found = try event.read { bytes throws(BinlogError) in try BinlogCheckpoint(event: bytes).file }
+            found = try event.parse { bytes throws(BinlogError) in try BinlogCheckpoint(event: bytes).file }
         }
         return found
     }
@@ -65,10 +65,10 @@ package struct BinlogFiles {
         while let event = try reader.next(), event.header.type != .gtid {
             guard event.header.type == .gtidList else { continue }
             try event.checkChecksum()
-            let list = try event.read { bytes throws(BinlogError) in try GTIDList(event: bytes) }
+            let list = try event.parse { bytes throws(BinlogError) in try GTIDList(event: bytes) }
             return LogHistory(state: list.gtids.filter { $0.writer != nil })
         }
-        throw .noStateAtHead(file: path)
+        throw .noGTIDListInHeader(file: path)
     }
 
     /// Calls `body` for each event in a file. A torn tail is treated as the end of the newest file, or of a file whose writer crashed.
@@ -79,13 +79,13 @@ package struct BinlogFiles {
         do throws(JournalProblem) {
             var reader = try BinlogFileReader(path)
             while let event = try reader.next() {
-                if event.header.type == .formatDescription, event.header.flags & EventHeader.inUse != 0 { mayBeTorn = true }
-                if event.header.type == .startEncryption { throw event.damaged(.encrypted) }
+                if event.header.type == .formatDescription, event.header.flags & EventHeader.inUseFlag != 0 { mayBeTorn = true }
+                if event.header.type == .startEncryption { throw event.damageError(.encrypted) }
                 try event.checkChecksum()
                 try body(event)
             }
         } catch {
-            guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.isTear else { throw error }
+            guard mayBeTorn, case .damaged(_, let fault) = error, fault.error.suggestsTornWrite else { throw error }
             // A torn write is never followed by a valid event, so a valid event after the error means corruption.
             if !mayHaveHoles, try BinlogFileReader.firstValidEvent(in: path, from: Int(fault.offset)) != nil { throw error }
         }
@@ -94,7 +94,7 @@ package struct BinlogFiles {
 
 extension BinlogError {
     /// Whether this error is typical of a file whose end was only partly written to disk.
-    fileprivate var isTear: Bool {
+    fileprivate var suggestsTornWrite: Bool {
         switch self {
         case .truncated, .tooLarge, .badChecksum, .badMagic, .malformed: true
         case .noFormatDescription, .encrypted, .unsupportedVersion, .checksumsOff, .outsideGroup, .groupInterrupted, .gap, .incident: false

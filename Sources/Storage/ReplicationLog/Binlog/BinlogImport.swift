@@ -11,39 +11,39 @@ package struct BinlogImport {
         /// The position before the first transaction.
         package let start: Position
         package let end: Position
-        package let transactions: Int
-        package let bytes: Int
+        package let transactionCount: Int
+        package let eventBytes: Int
     }
 
     private static let chunkBytes = 1 << 20
 
-    private let files: JournalFiles
-    private var last: Position
-    private var transactions = 0
-    private var bytes = 0
-    private var groups = GroupTracker()
+    private let journalFiles: JournalFiles
+    private var lastTransaction: Position
+    private var transactionCount = 0
+    private var importedBytes = 0
+    private var groupTracker = GroupTracker()
     /// The bytes not yet written. All belong to one writer, except for the open transaction.
-    private var gathered: [UInt8] = []
-    private var wholeBytes = 0
-    private var through: GTID?
-    private var openBytes = 0
+    private var writeBuffer: [UInt8] = []
+    private var completeBytesInBuffer = 0
+    private var lastBufferedGTID: GTID?
+    private var openTransactionBytes = 0
 
     /// - Parameter mayHaveHoles: Whether the machine went down after the binlog was written, so that unsynced blocks may be missing.
     package static func run(from directory: String, into files: JournalFiles, mayHaveHoles: Bool = false) throws(JournalProblem) -> Outcome {
         let binlog = try BinlogFiles(directory, mayHaveHoles: mayHaveHoles)
-        let paths = try binlog.sinceCheckpoint()
+        let paths = try binlog.pathsSinceCheckpoint()
         guard let oldest = paths.first else { throw .noBinlog(directory: directory) }
         let history = try BinlogFiles.historyBefore(oldest)
         try files.startOver(after: history.end, history: history)
         var copy = BinlogImport(files, after: history.end)
         for path in paths { try copy.add(path, of: binlog, isNewest: path == paths.last) }
         if let problem = files.makeDurable() { throw problem }
-        return Outcome(start: history.end, end: copy.last, transactions: copy.transactions, bytes: copy.bytes)
+        return Outcome(start: history.end, end: copy.lastTransaction, transactionCount: copy.transactionCount, eventBytes: copy.importedBytes)
     }
 
     private init(_ files: JournalFiles, after position: Position) {
-        self.files = files
-        last = position
+        self.journalFiles = files
+        lastTransaction = position
     }
 
     private mutating func add(_ path: String, of binlog: BinlogFiles, isNewest: Bool) throws(JournalProblem) {
@@ -56,71 +56,71 @@ package struct BinlogImport {
     }
 
     private mutating func add(_ event: BinlogFileReader.Event, of path: String) throws(JournalProblem) {
-        switch try step(event) {
+        switch try classifyEvent(event) {
         case .formatDescription:
             try flush()
-            try perform(.format(try event.format()))
+            try perform(.format(try event.parseFormatDescription()))
         case .groupBegan(let gtid):
             guard gtid.domain == 0 else { throw .otherDomain(file: path, gtid) }
-            guard gtid.sequence > last.sequence else { throw .goesBackwards(file: path, gtid, after: last) }
-            guard last.isFollowed(by: gtid) else { throw event.damaged(.gap(gtid, after: last)) }
-            if let through, through.server != gtid.server { try flush() }
-            try gather(event.bytes)
+            guard gtid.sequence > lastTransaction.sequence else { throw .goesBackwards(file: path, gtid, after: lastTransaction) }
+            guard lastTransaction.isFollowed(by: gtid) else { throw event.damageError(.gap(gtid, after: lastTransaction)) }
+            if let lastBufferedGTID, lastBufferedGTID.serverID != gtid.serverID { try flush() }
+            try bufferEvent(event.bytes)
         case .groupContinued:
-            try gather(event.bytes)
+            try bufferEvent(event.bytes)
         case .groupEnded(let gtid):
-            try gather(event.bytes)
-            through = gtid
-            wholeBytes = gathered.count
-            last = Position(gtid)
-            transactions += 1
-            bytes += openBytes
-            openBytes = 0
+            try bufferEvent(event.bytes)
+            lastBufferedGTID = gtid
+            completeBytesInBuffer = writeBuffer.count
+            lastTransaction = Position(gtid)
+            transactionCount += 1
+            importedBytes += openTransactionBytes
+            openTransactionBytes = 0
         case .ignored: break
         }
     }
 
     /// If the event interrupts a transaction, drops that transaction and classifies the event again.
-    private mutating func step(_ event: BinlogFileReader.Event) throws(JournalProblem) -> EventStep {
+    private mutating func classifyEvent(_ event: BinlogFileReader.Event) throws(JournalProblem) -> EventStep {
         do throws(JournalProblem) {
-            return try event.step(&groups)
+            return try event.classify(&groupTracker)
         } catch {
             guard case .damaged(_, let fault) = error, case .groupInterrupted = fault.error else { throw error }
             try dropOpenGroup()
-            return try event.step(&groups)
+            return try event.classify(&groupTracker)
         }
     }
 
     /// Buffers the event in pieces, because it may be too large to hold in memory twice.
-    private mutating func gather(_ event: ArraySlice<UInt8>) throws(JournalProblem) {
-        openBytes += event.count
+    private mutating func bufferEvent(_ event: ArraySlice<UInt8>) throws(JournalProblem) {
+        openTransactionBytes += event.count
         var rest = event
         while !rest.isEmpty {
-            if gathered.count >= Self.chunkBytes { try flush() }
-            let piece = rest.prefix(Self.chunkBytes - gathered.count)
-            gathered += piece
+            if writeBuffer.count >= Self.chunkBytes { try flush() }
+            let piece = rest.prefix(Self.chunkBytes - writeBuffer.count)
+            writeBuffer += piece
             rest = rest.dropFirst(piece.count)
         }
     }
 
     private mutating func flush() throws(JournalProblem) {
-        guard !gathered.isEmpty else { return }
-        try perform(.append(gathered, through: through, wholeBytes: wholeBytes))
-        gathered.removeAll(keepingCapacity: true)
-        wholeBytes = 0
-        through = nil
+        guard !writeBuffer.isEmpty else { return }
+        try perform(.append(writeBuffer, through: lastBufferedGTID, wholeBytes: completeBytesInBuffer))
+        writeBuffer.removeAll(keepingCapacity: true)
+        completeBytesInBuffer = 0
+        lastBufferedGTID = nil
     }
 
     private mutating func dropOpenGroup() throws(JournalProblem) {
-        groups.reset()
-        guard openBytes > 0 else { return }
-        openBytes = 0
-        gathered.removeLast(gathered.count - wholeBytes)
+        groupTracker.reset()
+        guard openTransactionBytes > 0 else { return }
+        openTransactionBytes = 0
+        writeBuffer.removeLast(writeBuffer.count - completeBytesInBuffer)
         try flush()
         try perform(.dropOpenGroup)
     }
 
     private func perform(_ command: JournalCommand) throws(JournalProblem) {
-        if let problem = files.write([command], failures: files.failures) { throw problem }
+        if let problem = journalFiles.write([command], failures: journalFiles.failureCount) { throw problem }
     }
 }

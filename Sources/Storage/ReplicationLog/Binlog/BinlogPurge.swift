@@ -10,54 +10,54 @@ import NodeLogging
 @LoopActor package final class BinlogPurge {
     private typealias File = BinlogAdmin.File
 
-    private static let everyMs = 10_000
+    private static let purgeIntervalMs = 10_000
     /// The file that is being written stays, and so does the one before it, because a reader may be at its end.
-    private static let kept = 2
+    private static let keptFilesMin = 2
 
     /// The binlog has every transaction after this position. Nil until the first purge has run.
-    package private(set) var first: Position?
-    private unowned let owner: ReplicationLog
+    package private(set) var binlogStartsAfter: Position?
+    private unowned let replicationLog: ReplicationLog
     /// The position that precedes each file.
-    private var starts: [String: Position] = [:]
+    private var startPositionByFile: [String: Position] = [:]
     /// The loop time at which each file was first seen complete. Ages therefore ignore the wall clock, and restart with the node.
-    private var completedMs: [String: Int] = [:]
-    private var lastMs = EventLoop.nowMs()
+    private var completedAtMsByFile: [String: Int] = [:]
+    private var lastPurgeMs = EventLoop.nowMs()
     private var isRunning = false
-    private var count = 0
-    private var bytes = 0
+    private var fileCount = 0
+    private var totalBytes = 0
 
-    init(_ owner: ReplicationLog) { self.owner = owner }
+    init(_ owner: ReplicationLog) { self.replicationLog = owner }
 
-    private var settings: ReplicationSettings { owner.settings }
-    private var binlog: BinlogAdmin { owner.database.binlog }
+    private var settings: ReplicationSettings { replicationLog.settings }
+    private var binlog: BinlogAdmin { replicationLog.database.binlog }
 
-    package func tick() {
-        guard owner.database.isPrivate, !isRunning, EventLoop.nowMs() - lastMs >= min(Self.everyMs, settings.binlogKeepMs / 2 + 500) else { return }
+    package func purgeIfDue() {
+        guard replicationLog.database.isPrivate, !isRunning, EventLoop.nowMs() - lastPurgeMs >= min(Self.purgeIntervalMs, settings.binlogRetentionMs / 2 + 500) else { return }
         isRunning = true
-        binlog.files { [weak self] result in
+        binlog.listFiles { [weak self] result in
             if case .success(let files) = result { self?.purgeOldest(of: files[...]) } else { self?.finish() }
         }
     }
 
-    private func finish() { (isRunning, lastMs) = (false, EventLoop.nowMs()) }
+    private func finish() { (isRunning, lastPurgeMs) = (false, EventLoop.nowMs()) }
 
     private func purgeOldest(of files: ArraySlice<File>) {
-        (count, bytes) = (files.count, files.reduce(0) { $0 + $1.bytes })
+        (fileCount, totalBytes) = (files.count, files.reduce(0) { $0 + $1.bytes })
         let names = Set(files.map(\.name))
-        (starts, completedMs) = (starts.filter { names.contains($0.key) }, completedMs.filter { names.contains($0.key) })
-        for file in files.dropLast() where completedMs[file.name] == nil { completedMs[file.name] = EventLoop.nowMs() }
+        (startPositionByFile, completedAtMsByFile) = (startPositionByFile.filter { names.contains($0.key) }, completedAtMsByFile.filter { names.contains($0.key) })
+        for file in files.dropLast() where completedAtMsByFile[file.name] == nil { completedAtMsByFile[file.name] = EventLoop.nowMs() }
         guard let oldest = files.first else { return finish() }
         findStart(of: oldest) { [self] start in
-            first = start
-            guard files.count > Self.kept, let next = files.dropFirst().first else { return finish() }
+            binlogStartsAfter = start
+            guard files.count > Self.keptFilesMin, let next = files.dropFirst().first else { return finish() }
             findStart(of: next) { [self] end in
                 guard let end, mayRemove(oldest, endingAt: end) else { return finish() }
                 binlog.purge(before: next) { [self] result in
                     if case .failure(let error) = result {
-                        owner.log.warning("a file of the binlog could not be removed", ["file": oldest.name, "error": "\(error)"])
+                        replicationLog.log.warning("a file of the binlog could not be removed", ["file": oldest.name, "error": "\(error)"])
                         return finish()
                     }
-                    owner.log.info("a file of the binlog was removed", ["file": oldest.name, "upto": "\(end)"])
+                    replicationLog.log.info("a file of the binlog was removed", ["file": oldest.name, "upto": "\(end)"])
                     purgeOldest(of: files.dropFirst())
                 }
             }
@@ -66,21 +66,21 @@ import NodeLogging
 
     private func mayRemove(_ file: File, endingAt end: Position) -> Bool {
         // Whatever the size limit says, a transaction stays until a quorum has it.
-        guard owner.purge === self, end <= owner.database.applied.value else { return false }
-        let ageMs = completedMs[file.name].map { EventLoop.nowMs() - $0 } ?? 0
-        return bytes > settings.binlogBytesMax || end <= owner.pinned ?? end && ageMs >= settings.binlogKeepMs
+        guard replicationLog.binlogPurge === self, end <= replicationLog.database.appliedPosition.value else { return false }
+        let ageMs = completedAtMsByFile[file.name].map { EventLoop.nowMs() - $0 } ?? 0
+        return totalBytes > settings.binlogBytesMax || end <= replicationLog.lowestPinnedPosition ?? end && ageMs >= settings.binlogRetentionMs
     }
 
     private func findStart(of file: File, done: @escaping @LoopActor (Position?) -> Void) {
-        if let known = starts[file.name] { return done(known) }
-        binlog.start(of: file) { [self] position in
-            starts[file.name] = position
+        if let known = startPositionByFile[file.name] { return done(known) }
+        binlog.readStartPosition(of: file) { [self] position in
+            startPositionByFile[file.name] = position
             done(position)
         }
     }
 
     package var statusFields: [StatusField] {
-        guard let first else { return [] }
-        return [StatusField("binlog.files", count), StatusField("binlog.bytes", bytes), StatusField("binlog.after", first)]
+        guard let binlogStartsAfter else { return [] }
+        return [StatusField("binlog.files", fileCount), StatusField("binlog.bytes", totalBytes), StatusField("binlog.after", binlogStartsAfter)]
     }
 }

@@ -7,42 +7,42 @@ package import Replication
 
 /// The event loop's interface to a slave's durable copy of the master's events. Disk I/O runs on a dedicated queue, except for short syncs
 /// on a disk that is known to be fast (see `SyncLatencyTracker`).
-@LoopActor package final class Journal: TurnEndWork {
+@LoopActor package final class Journal: IterationEndWork {
     private static let queue = DispatchQueue(label: "ddbnode.journal")
-    private static let markQueue = DispatchQueue(label: "ddbnode.journal-mark")
+    private static let ackMarkQueue = DispatchQueue(label: "ddbnode.journal-mark")
     /// Set while the master's commits wait for this journal.
-    package var isAwaited = false
+    package var syncsEveryBatch = false
     /// The sync interval of an asynchronous slave. No commit waits for it, and the disk is often shared.
-    private static let syncEveryMs = 100
+    private static let asyncSyncIntervalMs = 100
     /// Bounds how stale the `JournalMark` can be after a machine crash. No commit waits for this sync.
-    private static let syncMarkEveryMs = 1000
+    private static let ackMarkSyncIntervalMs = 1000
 
     private let loop: EventLoop
     package let directory: String
     private let files: JournalFiles
     package private(set) var state: JournalState
-    private var failures = 0
-    private var isSyncing = false
-    private var isSyncingMark = false
+    private var failureCount = 0
+    private var isSyncScheduled = false
+    private var isMarkSyncScheduled = false
     private var lastSyncMs = 0
-    private var pending: [JournalCommand] = []
+    private var pendingCommands: [JournalCommand] = []
     package private(set) var pendingBytes = 0
     private var isWriting = false
     /// The number of queued jobs whose completion has not reached the loop yet.
-    private var jobs = 0
-    var pace = SyncLatencyTracker()
-    private var whenSettled: [@LoopActor () -> Void] = []
+    private var queuedJobCount = 0
+    var syncLatency = SyncLatencyTracker()
+    private var idleCallbacks: [@LoopActor () -> Void] = []
 
     /// Called when more of the journal can be read.
-    package var grew: (@LoopActor () -> Void)?
+    package var onGrew: (@LoopActor () -> Void)?
     /// Called when more of the journal is durable.
-    package var becameDurable: (@LoopActor () -> Void)?
+    package var onBecameDurable: (@LoopActor () -> Void)?
     /// Called with the duration of a sync in nanoseconds.
-    package var synced: (@LoopActor (UInt64) -> Void)?
+    package var onSynced: (@LoopActor (UInt64) -> Void)?
     /// Called when a write, even of a partial transaction, or a purge has freed capacity.
-    package var drained: (@LoopActor () -> Void)?
+    package var onCapacityFreed: (@LoopActor () -> Void)?
     /// Called when a write has failed. Data that was not durable is gone from the journal and must be sent again.
-    package var failed: (@LoopActor (JournalProblem) -> Void)?
+    package var onWriteFailed: (@LoopActor (JournalProblem) -> Void)?
 
     private init(_ loop: EventLoop, _ directory: String, _ files: JournalFiles) {
         self.loop = loop
@@ -65,58 +65,58 @@ package import Replication
     /// The index of the written, and therefore readable, data.
     package var index: JournalIndex { state.index }
     /// The last transaction that can be read.
-    package var written: Position { state.written }
+    package var writtenPosition: Position { state.writtenPosition }
     /// The last durable transaction. Nothing beyond it may be acknowledged.
-    package var received: Position { state.durable }
+    package var durablePosition: Position { state.durablePosition }
     /// The writers of the journal and of the log that precedes it.
     package var history: LogHistory { state.history }
     /// Whether the journal has never held data or been given a start position.
     package var isEmptyAndNew: Bool { state.isNew }
 
     /// The highest position that the node has acknowledged. If it is beyond the end of the log, the disk lost data.
-    package var promise: JournalMark.Promise { state.promise }
+    package var acknowledgedLimit: JournalMark.AcknowledgedLimit { state.acknowledgedLimit }
     /// The problems found when the files were opened.
     package var findings: [JournalFinding] { state.findings }
 
     /// Whether no writes are pending.
-    package var isSettled: Bool { !isWriting && pending.isEmpty }
+    package var isIdle: Bool { !isWriting && pendingCommands.isEmpty }
 
     package func add(_ command: JournalCommand) {
-        pending.append(command)
-        pendingBytes += command.bytes
+        pendingCommands.append(command)
+        pendingBytes += command.estimatedBytes
         writeNext()
     }
 
     /// Calls `body` once no writes are pending.
-    package func settled(_ body: @escaping @LoopActor () -> Void) {
-        if isSettled { return body() }
-        whenSettled.append(body)
+    package func whenIdle(_ body: @escaping @LoopActor () -> Void) {
+        if isIdle { return body() }
+        idleCallbacks.append(body)
     }
 
     private func writeNext() {
         guard !isWriting else { return }
-        guard !pending.isEmpty else {
+        guard !pendingCommands.isEmpty else {
             // Run one callback at a time, because it may start work that the next must wait for.
-            while isSettled, !whenSettled.isEmpty { whenSettled.removeFirst()() }
+            while isIdle, !idleCallbacks.isEmpty { idleCallbacks.removeFirst()() }
             return
         }
         isWriting = true
         // Write and sync everything from this loop turn as one batch.
-        if isAwaited, jobs == 0, pace.isFast { return loop.atTurnEnd(self) }
-        let write = takePending()
-        onQueue(write) { [self] in wrote($0) }
+        if syncsEveryBatch, queuedJobCount == 0, syncLatency.isFast { return loop.runAtIterationEnd(self) }
+        let write = takePendingBatch()
+        runOnJournalQueue(write) { [self] in writeFinished($0) }
     }
 
     /// Writes the batch synchronously if it needs only a short sync on a fast disk, which is cheaper than two thread switches.
-    package func turnEnded() {
+    package func loopIterationEnded() {
         guard isWriting else { return }
-        let (commands, write, files) = (pending, takePending(), files)
+        let (commands, write, files) = (pendingCommands, takePendingBatch(), files)
         // Write synchronously only if no job is queued. A queued job would later overwrite this write's state with an older one.
-        guard jobs == 0, Self.queue.sync(execute: { files.isShort(commands) }) else { return onQueue(write) { [self] in wrote($0) } }
-        wrote(Self.queue.sync { write(files) })
+        guard queuedJobCount == 0, Self.queue.sync(execute: { files.needsOnlyShortSync(commands) }) else { return runOnJournalQueue(write) { [self] in writeFinished($0) } }
+        writeFinished(Self.queue.sync { write(files) })
     }
 
-    private struct Written: Sendable {
+    private struct WriteResult: Sendable {
         let problem: JournalProblem?
         let state: JournalState
         let bytes: Int
@@ -124,100 +124,100 @@ package import Replication
         let syncNs: UInt64?
     }
 
-    private func takePending() -> @Sendable (JournalFiles) -> Written {
-        let (commands, bytes, failures, isAwaited) = (pending, pendingBytes, failures, isAwaited)
-        pending = []
+    private func takePendingBatch() -> @Sendable (JournalFiles) -> WriteResult {
+        let (commands, bytes, failures, isAwaited) = (pendingCommands, pendingBytes, failureCount, syncsEveryBatch)
+        pendingCommands = []
         return { files in
-            let start = EventLoop.now()
+            let start = EventLoop.nowNanoseconds()
             var problem = files.write(commands, failures: failures, isAwaited: isAwaited)
             // A partial transaction is not synced until it is complete.
-            let syncs = isAwaited && problem == nil && files.isBehind
+            let syncs = isAwaited && problem == nil && files.hasUnsyncedTransactions
             if syncs { problem = files.makeDurable() }
-            return Written(problem: problem, state: files.state, bytes: bytes, syncNs: syncs ? EventLoop.now() - start : nil)
+            return WriteResult(problem: problem, state: files.state, bytes: bytes, syncNs: syncs ? EventLoop.nowNanoseconds() - start : nil)
         }
     }
 
     /// Retracts acknowledgements beyond `position`, which are not part of the cluster's log.
-    package func promise(only position: Position, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
-        alone { files throws(JournalProblem) in
-            try files.promise(only: position)
+    package func acknowledgedLimit(only position: Position, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
+        runExclusively { files throws(JournalProblem) in
+            try files.limitAcknowledged(only: position)
         } done: { result in
             if case .failure(let problem) = result { done(problem) } else { done(nil) }
         }
     }
 
-    package func forgetPromise(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
-        alone { files throws(JournalProblem) in
-            try files.forgetPromise()
+    package func markAcknowledgedUnknown(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
+        runExclusively { files throws(JournalProblem) in
+            try files.markAcknowledgedUnknown()
         } done: { result in
             if case .failure(let problem) = result { done(problem) } else { done(nil) }
         }
     }
 
     /// Runs `body` on the journal's queue and `done` on the loop.
-    private func onQueue<Value: Sendable>(_ body: @escaping @Sendable (JournalFiles) -> Value, done: @escaping @LoopActor @Sendable (Value) -> Void) {
+    private func runOnJournalQueue<Value: Sendable>(_ body: @escaping @Sendable (JournalFiles) -> Value, done: @escaping @LoopActor @Sendable (Value) -> Void) {
         let files = files
-        jobs += 1
+        queuedJobCount += 1
         loop.run(on: Self.queue) {
             body(files)
         } done: { [self] value in
-            jobs -= 1
+            queuedJobCount -= 1
             done(value)
         }
     }
 
-    private func wrote(_ written: Written) {
+    private func writeFinished(_ written: WriteResult) {
         isWriting = false
         // A sync that failed in the meantime may have reset `pendingBytes` to 0 already.
         pendingBytes = max(0, pendingBytes - written.bytes)
         if let took = written.syncNs {
-            pace.synced(in: took)
-            synced?(took)
+            syncLatency.recordSync(in: took)
+            onSynced?(took)
         }
-        changed(written.problem, written.state)
-        syncLater()
+        updateState(written.problem, written.state)
+        scheduleSync()
         writeNext()
-        drained?()
+        onCapacityFreed?()
     }
 
-    private func changed(_ problem: JournalProblem?, _ new: JournalState) {
+    private func updateState(_ problem: JournalProblem?, _ new: JournalState) {
         let old = state
         state = new
-        if new.promise != old.promise { syncMarkLater() }
-        if new.durable != old.durable { becameDurable?() }
-        if new.index != old.index { grew?() }
+        if new.acknowledgedLimit != old.acknowledgedLimit { scheduleAckMarkSync() }
+        if new.durablePosition != old.durablePosition { onBecameDurable?() }
+        if new.index != old.index { onGrew?() }
         guard let problem else { return }
-        failures += 1
+        failureCount += 1
         // The pending commands depend on the lost data.
-        pending = []
+        pendingCommands = []
         pendingBytes = 0
-        failed?(problem)
+        onWriteFailed?(problem)
     }
 
-    private func syncLater() {
-        guard !isSyncing, received < written else { return }
-        isSyncing = true
-        loop.after(milliseconds: max(0, lastSyncMs + Self.syncEveryMs - EventLoop.nowMs())) { [self] in
+    private func scheduleSync() {
+        guard !isSyncScheduled, durablePosition < writtenPosition else { return }
+        isSyncScheduled = true
+        loop.after(milliseconds: max(0, lastSyncMs + Self.asyncSyncIntervalMs - EventLoop.nowMs())) { [self] in
             lastSyncMs = EventLoop.nowMs()
-            onQueue({ (beganNs: EventLoop.now(), problem: $0.makeDurable(), state: $0.state, endedNs: EventLoop.now()) }) { [self] in
-                synced?($0.endedNs - $0.beganNs)
-                isSyncing = false
-                changed($0.problem, $0.state)
-                syncLater()
+            runOnJournalQueue({ (beganNs: EventLoop.nowNanoseconds(), problem: $0.makeDurable(), state: $0.state, endedNs: EventLoop.nowNanoseconds()) }) { [self] in
+                onSynced?($0.endedNs - $0.beganNs)
+                isSyncScheduled = false
+                updateState($0.problem, $0.state)
+                scheduleSync()
             }
         }
     }
 
-    private func syncMarkLater() {
-        guard !isSyncingMark else { return }
-        isSyncingMark = true
-        loop.after(milliseconds: Self.syncMarkEveryMs) { [self] in
+    private func scheduleAckMarkSync() {
+        guard !isMarkSyncScheduled else { return }
+        isMarkSyncScheduled = true
+        loop.after(milliseconds: Self.ackMarkSyncIntervalMs) { [self] in
             let files = files
             // Clear the flag before syncing, so that a later acknowledgement schedules another sync.
-            isSyncingMark = false
-            Self.markQueue.async {
-                do throws(JournalProblem) { try files.syncMark() } catch {
-                    LoopActor.post { self.failed?(error) }
+            isMarkSyncScheduled = false
+            Self.ackMarkQueue.async {
+                do throws(JournalProblem) { try files.syncAckMark() } catch {
+                    LoopActor.post { self.onWriteFailed?(error) }
                 }
             }
         }
@@ -226,12 +226,12 @@ package import Replication
     /// Removes the files that hold nothing past `position`.
     package func purge(upTo position: Position) {
         guard index.canPurge(upTo: position) else { return }
-        onQueue { files in
+        runOnJournalQueue { files in
             files.purge(upTo: position)
             return files.state
         } done: { [self] in
             state = $0
-            drained?()
+            onCapacityFreed?()
         }
     }
 
@@ -239,7 +239,7 @@ package import Replication
     package func startOver(
         after position: Position, history: LogHistory? = nil, done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void
     ) {
-        alone { files throws(JournalProblem) in
+        runExclusively { files throws(JournalProblem) in
             try files.startOver(after: position, history: history)
         } done: { result in
             switch result {
@@ -253,9 +253,9 @@ package import Replication
     /// as a binlog file at `path`, or under a similar name if that exists. The newest ten `.binlog` files in that directory are kept.
     ///
     /// An incomplete transaction is dropped, so no replication link may write until this completes, or continue its earlier stream afterwards.
-    package func cut(to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void)
+    package func truncate(to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void)
     {
-        alone({ files throws(JournalProblem) in try files.cut(to: position, savingTo: path) }, done: done)
+        runExclusively({ files throws(JournalProblem) in try files.truncate(to: position, savingTo: path) }, done: done)
     }
 
     /// Replaces the journal with a former master's binlog from its recovery checkpoint on. Repeat the import after an error or a crash.
@@ -263,12 +263,12 @@ package import Replication
         from databaseDirectory: String, mayHaveHoles: Bool = false,
         done: @escaping @LoopActor @Sendable (Result<BinlogImport.Outcome, JournalProblem>) -> Void
     ) {
-        alone({ files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
+        runExclusively({ files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
     }
 
     /// Rescans and repairs all files as `open` does, and updates `findings`. Replication must restart its stream afterwards.
     package func rescan(done: @escaping @LoopActor @Sendable (JournalProblem?) -> Void) {
-        alone { files throws(JournalProblem) in
+        runExclusively { files throws(JournalProblem) in
             try files.rescan()
         } done: { result in
             if case .failure(let problem) = result { done(problem) } else { done(nil) }
@@ -276,17 +276,17 @@ package import Replication
     }
 
     /// Runs `body` with exclusive access to the files, once no writes are pending.
-    private func alone<Value: Sendable>(
+    private func runExclusively<Value: Sendable>(
         _ body: @escaping @Sendable (JournalFiles) throws(JournalProblem) -> Value,
         done: @escaping @LoopActor @Sendable (Result<Value, JournalProblem>) -> Void
     ) {
-        settled { [self] in
+        whenIdle { [self] in
             isWriting = true
-            onQueue { files in
-                (Result { () throws(JournalProblem) in try body(files) }, files.state, files.failures)
+            runOnJournalQueue { files in
+                (Result { () throws(JournalProblem) in try body(files) }, files.state, files.failureCount)
             } done: { [self] result, state, failures in
                 isWriting = false
-                self.failures = failures
+                self.failureCount = failures
                 self.state = state
                 done(result)
                 writeNext()

@@ -16,21 +16,21 @@ package enum JournalCommand: Sendable {
     case append([UInt8], through: GTID?, wholeBytes: Int)
     case dropOpenGroup
 
-    package var bytes: Int { if case .append(let bytes, _, _) = self { bytes.count } else { 64 } }
+    package var estimatedBytes: Int { if case .append(let bytes, _, _) = self { bytes.count } else { 64 } }
 }
 
 /// The event loop's view of the journal's files.
 package struct JournalState: Equatable, Sendable {
     /// The files as a reader sees them: the complete transactions written so far.
     package var index: JournalIndex
-    package var written: Position
-    package var durable: Position
+    package var writtenPosition: Position
+    package var durablePosition: Position
     /// The writers of the journal and of the log that precedes it.
     package var history: LogHistory
     /// Whether the journal has never held data or been given a start position.
     package var isNew: Bool
     /// The highest position that the node has acknowledged.
-    package var promise: JournalMark.Promise
+    package var acknowledgedLimit: JournalMark.AcknowledgedLimit
     /// The problems found by the last scan of the files.
     package var findings: [JournalFinding]
 }
@@ -40,48 +40,48 @@ package struct JournalState: Equatable, Sendable {
 /// Not thread-safe: one serial queue owns it.
 package final class JournalFiles: @unchecked Sendable {
     /// The number of most recent writers listed in a file header. The scanner cannot hold a larger header.
-    static let headWritersMax = 2000
-    private static let aheadBytes = 1 << 20
+    static let headerWritersMax = 2000
+    private static let preallocationBytes = 1 << 20
     /// The most bytes that a sync may write and still run on the event loop.
-    private static let shortBytesMax = 256 << 10
+    private static let shortSyncBytesMax = 256 << 10
     /// Writeback starts after this many bytes of a large transaction, so that the final sync is shorter.
-    private static let earlyBytes = 8 << 20
+    private static let earlyWritebackBytes = 8 << 20
 
     package let directory: String
     package private(set) var findings: [JournalFinding]
-    private let mark: JournalMark
+    private let ackMark: JournalMark
     private let segmentBytes: Int
     /// The index of the durable data.
     package private(set) var index: JournalIndex
     private var descriptor: Int32 = -1
     private var format: FormatDescription?
     /// The size of the data in the newest file, and the offset at which its last complete transaction ends.
-    private var size = 0
-    private var wholeSize = 0
+    private var writeOffset = 0
+    private var lastTransactionEnd = 0
     /// The newest file is zero-filled from `writeOffset` to this size. A sync that does not extend the file takes about half the time.
-    private var reach = 0
-    private var last: Position
+    private var preallocatedSize = 0
+    private var lastTransaction: Position
     private var durableSize = 0
     /// The offset up to which early writeback of an incomplete transaction was started.
-    private var earlySize = 0
-    private var durableLast: Position
+    private var earlyWritebackOffset = 0
+    private var lastDurableTransaction: Position
     /// The writer history, which ends at `lastTransaction`.
     package private(set) var history: LogHistory
     private var isNew: Bool
-    package private(set) var failures = 0
+    package private(set) var failureCount = 0
 
     private init(_ opening: JournalRecovery, segmentBytes: Int, start: LogHistory?) throws(JournalProblem) {
         directory = opening.directory
-        mark = opening.mark
+        ackMark = opening.ackMark
         findings = opening.findings
         self.segmentBytes = segmentBytes
         guard let index = JournalIndex(opening.segments) else { throw .notContiguous }
         self.index = index
-        isNew = index.last == nil && start == nil
+        isNew = index.lastPosition == nil && start == nil
         history = start ?? opening.history
-        if let last = index.last, history.end != last { history = LogHistory(state: last.gtid.map { [$0] } ?? []) }
-        last = index.last ?? history.end
-        durableLast = last
+        if let last = index.lastPosition, history.end != last { history = LogHistory(state: last.gtid.map { [$0] } ?? []) }
+        lastTransaction = index.lastPosition ?? history.end
+        lastDurableTransaction = lastTransaction
     }
 
     deinit {
@@ -94,23 +94,23 @@ package final class JournalFiles: @unchecked Sendable {
     package static func open(directory: String, segmentBytes: Int, isMarked: Bool = false) throws(JournalProblem) -> (JournalFiles, JournalIndex) {
         guard mkdir(directory, 0o700) == 0 || errno == EEXIST else { throw .system(directory, SystemError("mkdir")) }
         var opening = JournalRecovery(directory, try JournalMark(directory + ".mark", isExpected: isMarked))
-        try opening.run()
-        let start = opening.segments.isEmpty ? try opening.readStart() : nil
+        try opening.scanAndRepair()
+        let start = opening.segments.isEmpty ? try opening.readStartHistory() : nil
         let files = try JournalFiles(opening, segmentBytes: segmentBytes, start: start)
         if let newest = opening.segments.last {
             try files.reopen(newest, opening.format)
             try files.syncNewest()
-            JournalStart.forget(directory)
+            JournalStart.removeFile(directory)
         }
-        try files.beginMark(opening)
+        try files.initializeAckMark(opening)
         return (files, files.index)
     }
 
     /// Rescans and repairs the files as `open` does, keeping the same `JournalMark`.
     package func rescan() throws(JournalProblem) {
         try finishWriting()
-        var opening = JournalRecovery(directory, mark)
-        try opening.run()
+        var opening = JournalRecovery(directory, ackMark)
+        try opening.scanAndRepair()
         guard let index = JournalIndex(opening.segments) else { throw .notContiguous }
         if descriptor >= 0 { close(descriptor) }
         descriptor = -1
@@ -121,19 +121,19 @@ package final class JournalFiles: @unchecked Sendable {
         } else {
             // The database's position determines where the journal restarts.
             (format, isNew) = (nil, true)
-            (size, wholeSize, durableSize) = (0, 0, 0)
+            (writeOffset, lastTransactionEnd, durableSize) = (0, 0, 0)
         }
         history = opening.history
-        last = index.last ?? .start
-        durableLast = last
+        lastTransaction = index.lastPosition ?? .start
+        lastDurableTransaction = lastTransaction
     }
 
-    private func beginMark(_ opening: JournalRecovery) throws(JournalProblem) {
-        switch mark.found {
-        case .sound: try mark.note(last)
+    private func initializeAckMark(_ opening: JournalRecovery) throws(JournalProblem) {
+        switch ackMark.stateAtOpen {
+        case .valid: try ackMark.raise(lastTransaction)
         // Earlier releases wrote no mark file. They acknowledged exactly what is in the journal, unless damage has removed some of it.
-        case .none: try mark.begin(opening.hasDamage ? .unknown : .upTo(last))
-        case .missing, .damaged: try mark.begin(.unknown)
+        case .none: try ackMark.writeFirstRecord(opening.hasDamage ? .unknown : .upTo(lastTransaction))
+        case .missing, .damaged: try ackMark.writeFirstRecord(.unknown)
         }
     }
 
@@ -146,26 +146,26 @@ package final class JournalFiles: @unchecked Sendable {
         descriptor = Glibc.open(path, O_RDWR | O_CLOEXEC)
         guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
         self.format = format
-        (size, wholeSize, durableSize) = (segment.bytes, segment.bytes, segment.bytes)
-        try shorten(to: segment.bytes, path)
+        (writeOffset, lastTransactionEnd, durableSize) = (segment.sizeBytes, segment.sizeBytes, segment.sizeBytes)
+        try truncateNewestFile(to: segment.sizeBytes, path)
     }
 
-    private func shorten(to bytes: Int, _ path: String) throws(JournalProblem) {
+    private func truncateNewestFile(to bytes: Int, _ path: String) throws(JournalProblem) {
         guard ftruncate(descriptor, bytes) == 0 else { throw .system(path, SystemError("ftruncate")) }
-        reach = bytes
+        preallocatedSize = bytes
     }
 
     /// Preallocates zeros ahead of the write position. A failure is ignored, because the real write reports a full disk.
     private func preallocate(for bytes: Int) {
-        guard bytes <= Self.aheadBytes / 4, size + bytes > reach else { return }
-        let start = max(size, reach)
-        let zeros = [UInt8](repeating: 0, count: Self.aheadBytes)
+        guard bytes <= Self.preallocationBytes / 4, writeOffset + bytes > preallocatedSize else { return }
+        let start = max(writeOffset, preallocatedSize)
+        let zeros = [UInt8](repeating: 0, count: Self.preallocationBytes)
         do throws(JournalProblem) {
             try DiskFile.write(zeros, to: descriptor, at: start, currentPath)
-            reach = start + zeros.count
+            preallocatedSize = start + zeros.count
         } catch {
-            _ = ftruncate(descriptor, size)
-            reach = size
+            _ = ftruncate(descriptor, writeOffset)
+            preallocatedSize = writeOffset
         }
     }
 
@@ -180,30 +180,30 @@ package final class JournalFiles: @unchecked Sendable {
     ///
     /// `isAwaited` is true if each write will be synced immediately.
     package func write(_ commands: [JournalCommand], failures known: Int = 0, isAwaited: Bool = false) -> JournalProblem? {
-        guard known == failures else { return nil }
-        return orRollBack { () throws(JournalProblem) in for command in commands { try perform(command, isAwaited: isAwaited) } }
+        guard known == failureCount else { return nil }
+        return withRollbackOnError { () throws(JournalProblem) in for command in commands { try perform(command, isAwaited: isAwaited) } }
     }
 
-    var isBehind: Bool { descriptor >= 0 && durableSize < wholeSize }
+    var hasUnsyncedTransactions: Bool { descriptor >= 0 && durableSize < lastTransactionEnd }
 
     /// Whether these commands fit in the newest file and leave little for the following sync to write.
-    package func isShort(_ commands: [JournalCommand]) -> Bool {
-        let isSameFormat = commands.allSatisfy { if case .format(let new) = $0 { new.served == format?.served } else { true } }
-        let end = commands.reduce(size) { $0 + $1.bytes }
-        return descriptor >= 0 && isSameFormat && end < segmentBytes && end - durableSize <= Self.shortBytesMax
+    package func needsOnlyShortSync(_ commands: [JournalCommand]) -> Bool {
+        let isSameFormat = commands.allSatisfy { if case .format(let new) = $0 { new.bytesForNewReplica == format?.bytesForNewReplica } else { true } }
+        let end = commands.reduce(writeOffset) { $0 + $1.estimatedBytes }
+        return descriptor >= 0 && isSameFormat && end < segmentBytes && end - durableSize <= Self.shortSyncBytesMax
     }
 
     /// Makes the complete transactions durable. After an error the journal is rolled back to its durable end.
     func makeDurable() -> JournalProblem? {
-        orRollBack { () throws(JournalProblem) in try sync() }
+        withRollbackOnError { () throws(JournalProblem) in try sync() }
     }
 
-    private func orRollBack(_ body: () throws(JournalProblem) -> Void) -> JournalProblem? {
+    private func withRollbackOnError(_ body: () throws(JournalProblem) -> Void) -> JournalProblem? {
         do throws(JournalProblem) {
             try body()
             return nil
         } catch {
-            failures += 1
+            failureCount += 1
             rollBack()
             return error
         }
@@ -212,29 +212,29 @@ package final class JournalFiles: @unchecked Sendable {
     private func perform(_ command: JournalCommand, isAwaited: Bool = false) throws(JournalProblem) {
         switch command {
         case .format(let new):
-            if descriptor >= 0, format?.served == new.served { return }
+            if descriptor >= 0, format?.bytesForNewReplica == new.bytesForNewReplica { return }
             try beginSegment(new)
         case .append(let bytes, let through, let wholeBytes):
-            if size == wholeSize, size >= segmentBytes, let format { try beginSegment(format) }
+            if writeOffset == lastTransactionEnd, writeOffset >= segmentBytes, let format { try beginSegment(format) }
             // Do not preallocate for the pieces of a large transaction, which is synced only when it is complete.
             if isAwaited, through != nil { preallocate(for: bytes.count) }
-            try DiskFile.write(bytes, to: descriptor, at: size, currentPath)
-            size += bytes.count
-            reach = max(reach, size)
-            if size - max(earlySize, durableSize) >= Self.earlyBytes {
+            try DiskFile.write(bytes, to: descriptor, at: writeOffset, currentPath)
+            writeOffset += bytes.count
+            preallocatedSize = max(preallocatedSize, writeOffset)
+            if writeOffset - max(earlyWritebackOffset, durableSize) >= Self.earlyWritebackBytes {
                 _ = ddb_begin_sync(descriptor)
-                earlySize = size
+                earlyWritebackOffset = writeOffset
             }
             if let through {
-                wholeSize = size - bytes.count + wholeBytes
-                last = Position(through)
+                lastTransactionEnd = writeOffset - bytes.count + wholeBytes
+                lastTransaction = Position(through)
                 history.append(through)
             }
         case .dropOpenGroup:
-            guard descriptor >= 0, size > wholeSize else { return }
+            guard descriptor >= 0, writeOffset > lastTransactionEnd else { return }
             // Truncate, so that leftover bytes are never read after a shorter transaction overwrites their start.
-            try shorten(to: wholeSize, currentPath)
-            size = wholeSize
+            try truncateNewestFile(to: lastTransactionEnd, currentPath)
+            writeOffset = lastTransactionEnd
         }
     }
 
@@ -243,17 +243,17 @@ package final class JournalFiles: @unchecked Sendable {
     /// Starts a new file. Its header is durable before the index refers to it.
     private func beginSegment(_ format: FormatDescription) throws(JournalProblem) {
         try sync()
-        if descriptor >= 0, reach > wholeSize {
-            try shorten(to: wholeSize, currentPath)
+        if descriptor >= 0, preallocatedSize > lastTransactionEnd {
+            try truncateNewestFile(to: lastTransactionEnd, currentPath)
             try syncNewest()
         }
-        let segment = JournalSegment(number: (index.segments.last?.number ?? 0) + 1, after: last, last: last, bytes: 0)
+        let segment = JournalSegment(number: (index.segments.last?.number ?? 0) + 1, after: lastTransaction, last: lastTransaction, bytes: 0)
         let path = Self.path(directory, segment)
         let opened = Glibc.open(path, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0o600)
         guard opened >= 0 else { throw .system(path, SystemError("open")) }
         var head: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
-        head += format.served
-        head += ArtificialEvent.gtidList(Array(history.state.suffix(Self.headWritersMax)), serverID: last.gtid?.server ?? 1, checksum: Digests.crc32)
+        head += format.bytesForNewReplica
+        head += ArtificialEvent.gtidList(Array(history.gtidState.suffix(Self.headerWritersMax)), serverID: lastTransaction.gtid?.serverID ?? 1, checksum: Digests.crc32)
         do throws(JournalProblem) {
             try DiskFile.write(head, to: opened, at: 0, path)
             guard fsync(opened) == 0 else { throw .system(path, SystemError("fsync")) }
@@ -266,21 +266,21 @@ package final class JournalFiles: @unchecked Sendable {
         if descriptor >= 0 { close(descriptor) }
         descriptor = opened
         self.format = format
-        (size, wholeSize, durableSize, earlySize) = (head.count, head.count, head.count, 0)
-        reach = size
-        index.began(segment)
-        index.grew(to: last, bytes: size)
+        (writeOffset, lastTransactionEnd, durableSize, earlyWritebackOffset) = (head.count, head.count, head.count, 0)
+        preallocatedSize = writeOffset
+        index.appendSegment(segment)
+        index.updateNewestSegment(to: lastTransaction, bytes: writeOffset)
         isNew = false
-        if index.segments.count == 1 { JournalStart.forget(directory) }
+        if index.segments.count == 1 { JournalStart.removeFile(directory) }
     }
 
     private func sync() throws(JournalProblem) {
-        guard isBehind else { return }
+        guard hasUnsyncedTransactions else { return }
         guard fdatasync(descriptor) == 0 else { throw .system(currentPath, SystemError("fdatasync")) }
-        try mark.note(last)
-        durableSize = wholeSize
-        durableLast = last
-        index.grew(to: last, bytes: wholeSize)
+        try ackMark.raise(lastTransaction)
+        durableSize = lastTransactionEnd
+        lastDurableTransaction = lastTransaction
+        index.updateNewestSegment(to: lastTransaction, bytes: lastTransactionEnd)
     }
 
     private func rollBack() {
@@ -290,18 +290,18 @@ package final class JournalFiles: @unchecked Sendable {
             close(descriptor)
             descriptor = -1
         }
-        reach = durableSize
-        size = durableSize
-        wholeSize = durableSize
-        last = index.last ?? durableLast
-        history.cut(to: last)
+        preallocatedSize = durableSize
+        writeOffset = durableSize
+        lastTransactionEnd = durableSize
+        lastTransaction = index.lastPosition ?? lastDurableTransaction
+        history.truncate(to: lastTransaction)
     }
 
     package var state: JournalState {
         var written = index
-        if isBehind { written.grew(to: last, bytes: wholeSize) }
+        if hasUnsyncedTransactions { written.updateNewestSegment(to: lastTransaction, bytes: lastTransactionEnd) }
         return JournalState(
-            index: written, written: last, durable: index.last ?? durableLast, history: history, isNew: isNew, promise: mark.promise,
+            index: written, writtenPosition: lastTransaction, durablePosition: index.lastPosition ?? lastDurableTransaction, history: history, isNew: isNew, acknowledgedLimit: ackMark.acknowledgedLimit,
             findings: findings)
     }
 
@@ -317,31 +317,31 @@ package final class JournalFiles: @unchecked Sendable {
     package func startOver(after position: Position, history before: LogHistory? = nil) throws(JournalProblem) {
         let known = before.flatMap { $0.end == position ? $0 : nil } ?? LogHistory(state: position.gtid.map { [$0] } ?? [])
         // Write the `JournalStart` file first: it is ignored while any segment exists, and required once none does.
-        try JournalStart.write(directory, Array(known.state.suffix(Self.headWritersMax)))
-        try orSettle { () throws(JournalProblem) in try removeFiles(keeping: 0) }
+        try JournalStart.write(directory, Array(known.gtidState.suffix(Self.headerWritersMax)))
+        try withEndResetOnError { () throws(JournalProblem) in try removeFiles(keeping: 0) }
         index = .empty
         format = nil
-        (size, wholeSize, durableSize) = (0, 0, 0)
-        last = position
-        durableLast = position
+        (writeOffset, lastTransactionEnd, durableSize) = (0, 0, 0)
+        lastTransaction = position
+        lastDurableTransaction = position
         history = known
         isNew = false
-        try mark.note(position)
+        try ackMark.raise(position)
     }
 
     // MARK: Acknowledged position
 
     /// Durably retracts acknowledgements beyond `position`, because the cluster no longer has that data or no longer counts this copy.
-    package func promise(only position: Position) throws(JournalProblem) { try mark.set(.upTo(position)) }
+    package func limitAcknowledged(only position: Position) throws(JournalProblem) { try ackMark.overwrite(.upTo(position)) }
 
     /// The change is durable on return.
-    package func forgetPromise() throws(JournalProblem) { try mark.set(.unknown) }
+    package func markAcknowledgedUnknown() throws(JournalProblem) { try ackMark.overwrite(.unknown) }
 
     /// Raises the acknowledged position to the durable end again.
-    func noteDurable() throws(JournalProblem) { try mark.note(state.durable) }
+    func acknowledgeDurableEnd() throws(JournalProblem) { try ackMark.raise(state.durablePosition) }
 
     /// May be called from another thread.
-    func syncMark() throws(JournalProblem) { try mark.sync() }
+    func syncAckMark() throws(JournalProblem) { try ackMark.sync() }
 
     // MARK: Truncating
 
@@ -352,16 +352,16 @@ package final class JournalFiles: @unchecked Sendable {
     }
 
     /// Truncates the journal at `position`, which ends at offset `bytes` of file `number`. Call `finishWriting` first.
-    func cutFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?) throws(JournalProblem) {
+    func truncateFiles(_ number: UInt32, to position: Position, bytes: Int, _ format: FormatDescription?) throws(JournalProblem) {
         guard let at = index.segments.firstIndex(where: { $0.number == number }) else { preconditionFailure("a cut is in one of the files") }
-        try orSettle { () throws(JournalProblem) in
+        try withEndResetOnError { () throws(JournalProblem) in
             try removeFiles(keeping: at + 1)
             let held = index.segments[at]
-            try reopen(JournalSegment(number: number, after: held.after, last: position, bytes: bytes), format)
-            index.grew(to: position, bytes: bytes)
+            try reopen(JournalSegment(number: number, after: held.startsAfter, last: position, bytes: bytes), format)
+            index.updateNewestSegment(to: position, bytes: bytes)
             try syncNewest()
         }
-        settle(at: position)
+        resetEnd(at: position)
     }
 
     /// Removes files newest first, so that a crash in between leaves a contiguous journal.
@@ -377,20 +377,20 @@ package final class JournalFiles: @unchecked Sendable {
     }
 
     /// Runs `body`. After an error, resets the in-memory end of the journal to the end of the remaining files.
-    private func orSettle(_ body: () throws(JournalProblem) -> Void) throws(JournalProblem) {
+    private func withEndResetOnError(_ body: () throws(JournalProblem) -> Void) throws(JournalProblem) {
         do throws(JournalProblem) {
             try body()
         } catch {
             // Reopen without a format, so that the next write starts a new file.
             if let newest = index.segments.last { do throws(JournalProblem) { try reopen(newest, nil) } catch {} }
-            settle(at: index.last ?? last)
+            resetEnd(at: index.lastPosition ?? lastTransaction)
             throw error
         }
     }
 
-    private func settle(at position: Position) {
-        last = position
-        durableLast = position
-        history.cut(to: position)
+    private func resetEnd(at position: Position) {
+        lastTransaction = position
+        lastDurableTransaction = position
+        history.truncate(to: position)
     }
 }

@@ -14,7 +14,7 @@ import SystemIO
 ///
 /// Not thread-safe, except for `sync()`.
 package final class JournalMark: @unchecked Sendable {
-    package enum Promise: Hashable, Sendable {
+    package enum AcknowledgedLimit: Hashable, Sendable {
         case upTo(Position)
         /// The record is lost or damaged.
         case unknown
@@ -28,7 +28,7 @@ package final class JournalMark: @unchecked Sendable {
         }
 
         /// The lowest acceptable position of another slave's snapshot, and whether that position is unknown.
-        package var floor: (position: Position, isUnknown: Bool) {
+        package var snapshotPositionMin: (position: Position, isUnknown: Bool) {
             switch self {
             case .upTo(let position): (position, false)
             case .unknown: (.start, true)
@@ -37,10 +37,10 @@ package final class JournalMark: @unchecked Sendable {
     }
 
     /// The state of the record when the file was opened.
-    package enum Found: Equatable {
+    package enum StateAtOpen: Equatable {
         /// No record existed and none was expected: the journal is new or from an earlier version.
         case none
-        case sound
+        case valid
         case missing
         case damaged
     }
@@ -48,19 +48,19 @@ package final class JournalMark: @unchecked Sendable {
     static let recordBytes = 128
 
     package let path: String
-    package let found: Found
-    package private(set) var promise: Promise
-    private(set) var isBegun: Bool
+    package let stateAtOpen: StateAtOpen
+    package private(set) var acknowledgedLimit: AcknowledgedLimit
+    private(set) var hasValidRecord: Bool
     /// Whether the machine rebooted after the record was written. The record may then be older than the last acknowledgement, never newer.
     let isFromEarlierBoot: Bool
-    private let start: String
+    private let bootID: String
     private let descriptor: Int32
 
     /// - Parameter isExpected: whether the file must already exist.
     init(_ path: String, isExpected: Bool) throws(JournalProblem) {
         self.path = path
         let now = MachineBoot.id ?? "-"
-        start = now
+        bootID = now
         descriptor = open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw .system(path, SystemError("open")) }
         var bytes = [UInt8](repeating: 0, count: Self.recordBytes + 1)
@@ -72,19 +72,19 @@ package final class JournalMark: @unchecked Sendable {
         }
         let record = Self.parse(bytes[..<count])
         isFromEarlierBoot = record.map { $0.start != "-" && now != "-" && $0.start != now } ?? false
-        promise = record?.promise ?? .unknown
-        isBegun = record != nil
-        found = record != nil ? .sound : count > 0 ? .damaged : isExpected ? .missing : .none
+        acknowledgedLimit = record?.promise ?? .unknown
+        hasValidRecord = record != nil
+        stateAtOpen = record != nil ? .valid : count > 0 ? .damaged : isExpected ? .missing : .none
     }
 
     deinit { close(descriptor) }
 
     // MARK: The record
 
-    private static func parse(_ bytes: ArraySlice<UInt8>) -> (start: String, promise: Promise)? {
+    private static func parse(_ bytes: ArraySlice<UInt8>) -> (start: String, promise: AcknowledgedLimit)? {
         guard bytes.count == recordBytes, bytes.last == UInt8(ascii: "\n") else { return nil }
         let words = String(decoding: bytes.dropLast(), as: UTF8.self).split(separator: " ", omittingEmptySubsequences: true)
-        guard words.count == 4, words[0] == "acknowledged", Array(text(words[1...2]).utf8) == Array(bytes) else { return nil }
+        guard words.count == 4, words[0] == "acknowledged", Array(formatRecord(words[1...2]).utf8) == Array(bytes) else { return nil }
         switch words[1] {
         case "?": return (String(words[2]), .unknown)
         case "-": return (String(words[2]), .upTo(.start))
@@ -93,41 +93,41 @@ package final class JournalMark: @unchecked Sendable {
     }
 
     /// Formats the record: `acknowledged <position> <boot ID> <checksum>`, padded with spaces and ended by a newline.
-    private static func text(_ words: ArraySlice<Substring>) -> String {
+    private static func formatRecord(_ words: ArraySlice<Substring>) -> String {
         let content = "acknowledged " + words.joined(separator: " ")
         let line = content + " " + ChecksummedText.checksum(content)
         return line + String(repeating: " ", count: max(0, recordBytes - 1 - line.utf8.count)) + "\n"
     }
 
-    private func write(_ new: Promise) throws(JournalProblem) {
+    private func write(_ new: AcknowledgedLimit) throws(JournalProblem) {
         let word =
             switch new {
             case .upTo(let position): position.description
             case .unknown: "?"
             }
-        try DiskFile.write(Array(Self.text([word[...], start[...]]).utf8), to: descriptor, at: 0, path)
-        promise = new
-        isBegun = true
+        try DiskFile.write(Array(Self.formatRecord([word[...], bootID[...]]).utf8), to: descriptor, at: 0, path)
+        acknowledgedLimit = new
+        hasValidRecord = true
     }
 
     // MARK: Updating
 
     /// Records that the journal is durable up to `position`. Call this before acknowledging the position. Never lowers the mark.
-    package func note(_ position: Position) throws(JournalProblem) {
-        guard case .upTo(let old) = promise, old != position, LogEnd(old) <= LogEnd(position) else { return }
+    package func raise(_ position: Position) throws(JournalProblem) {
+        guard case .upTo(let old) = acknowledgedLimit, old != position, LogEnd(old) <= LogEnd(position) else { return }
         try write(.upTo(position))
     }
 
     /// Replaces the record unconditionally and durably.
-    package func set(_ new: Promise) throws(JournalProblem) {
+    package func overwrite(_ new: AcknowledgedLimit) throws(JournalProblem) {
         try write(new)
         try sync()
     }
 
     /// Writes the first record, and makes it and the file's directory entry durable.
-    package func begin(_ new: Promise) throws(JournalProblem) {
-        try set(new)
-        try DiskFile.syncDirectory(TextFile.parent(of: path))
+    package func writeFirstRecord(_ new: AcknowledgedLimit) throws(JournalProblem) {
+        try overwrite(new)
+        try DiskFile.syncDirectory(TextFile.parentDirectory(of: path))
     }
 
     /// May be called from another thread.

@@ -10,15 +10,15 @@ package enum JournalProblem: Error, Sendable, CustomStringConvertible {
     case damaged(file: String, JournalFault)
     case notContiguous
     /// The file that stores an empty journal's start position is invalid.
-    case badStart(file: String, String)
+    case badStartFile(file: String, String)
     /// The journal does not contain the requested truncation point.
-    case notHeld(Position, after: Position, last: Position)
+    case positionNotInJournal(Position, after: Position, last: Position)
     /// The database's directory holds no list of binlog files, or an empty one.
     case noBinlog(directory: String)
     /// The recovery checkpoint names a file that is not in the list.
     case checkpointMissing(file: String, named: String)
-    case noStateAtHead(file: String)
-    case unread(JournalReadProblem)
+    case noGTIDListInHeader(file: String)
+    case readFailed(JournalReadProblem)
     case notInBinlog(directory: String, Position)
     case otherDomain(file: String, GTID)
     case goesBackwards(file: String, GTID, after: Position)
@@ -30,15 +30,15 @@ package enum JournalProblem: Error, Sendable, CustomStringConvertible {
         case .system(let file, let error): "\(file): \(error)"
         case .damaged(let file, let fault): "\(file) is damaged \(fault)"
         case .notContiguous: "the journal's files are not contiguous"
-        case .badStart(let file, let why):
+        case .badStartFile(let file, let why):
             "\(file) is damaged: \(why)"
-        case .notHeld(let position, let after, let last):
+        case .positionNotInJournal(let position, let after, let last):
             "the journal can't be truncated after \(position): it holds what comes after \(after) up to \(last), and not that"
         case .noBinlog(let directory): "\(directory) holds no binlog: binlog.index is missing or empty"
         case .checkpointMissing(let file, let named): "\(file) says that recovery begins at \(named), which binlog.index does not name"
         case .notInBinlog(let directory, let position): "the binlog in \(directory) does not hold what it should up to \(position)"
-        case .unread(let problem): problem.description
-        case .noStateAtHead(let file): "\(file) has no GTID list in its header"
+        case .readFailed(let problem): problem.description
+        case .noGTIDListInHeader(let file): "\(file) has no GTID list in its header"
         case .otherDomain(let file, let gtid):
             "transaction \(gtid) in \(file) is not of domain 0: a master's database must keep gtid_domain_id=0"
         case .goesBackwards(let file, let gtid, let after): "transaction \(gtid) in \(file) came after \(after): the binlog goes backwards"

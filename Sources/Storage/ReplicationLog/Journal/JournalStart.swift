@@ -13,8 +13,8 @@ package enum JournalStart {
     package static func read(_ directory: String) throws(JournalProblem) -> LogHistory? {
         let path = path(directory)
         let content: TextFile.Content?
-        do throws(TextFile.Problem) { content = try TextFile.readChecked(path) } catch {
-            guard case .system(let failure) = error else { throw .badStart(file: path, "\(error)") }
+        do throws(TextFile.Problem) { content = try TextFile.readChecksummed(path) } catch {
+            guard case .system(let failure) = error else { throw .badStartFile(file: path, "\(error)") }
             throw .system(path, failure)
         }
         guard let content else { return nil }
@@ -22,9 +22,9 @@ package enum JournalStart {
             switch content {
             case .checked(let text), .unchecked(let text): text
             }
-        guard text.last == "\n" else { throw .badStart(file: path, "its line is incomplete") }
+        guard text.last == "\n" else { throw .badStartFile(file: path, "its line is incomplete") }
         let gtids = text.dropLast().split(separator: ",").map { GTID($0) }
-        guard !gtids.contains(nil) else { throw .badStart(file: path, "it is not a list of GTIDs") }
+        guard !gtids.contains(nil) else { throw .badStartFile(file: path, "it is not a list of GTIDs") }
         return LogHistory(state: gtids.compactMap { $0 })
     }
 
@@ -32,11 +32,11 @@ package enum JournalStart {
     package static func write(_ directory: String, _ state: [GTID]) throws(JournalProblem) {
         let path = path(directory)
         do throws(SystemError) {
-            try TextFile.replaceChecked(path, with: state.map { "\($0)" }.joined(separator: ",") + "\n")
+            try TextFile.replaceChecksummed(path, with: state.map { "\($0)" }.joined(separator: ",") + "\n")
         } catch {
             throw .system(path, error)
         }
     }
 
-    package static func forget(_ directory: String) { unlink(path(directory)) }
+    package static func removeFile(_ directory: String) { unlink(path(directory)) }
 }

@@ -9,9 +9,9 @@ import SystemIO
 
 /// The result of scanning a journal file: the extent of its valid data, and what follows it.
 package struct ScannedSegment {
-    package enum End: Equatable {
+    package enum TailState: Equatable {
         /// Nothing follows the valid data, except possibly preallocated zeros.
-        case whole
+        case clean
         /// The valid data is followed by invalid data and no further valid event, as after a crash. The string gives the reason.
         case torn(at: Int, String)
         /// Valid events follow invalid data, which a process crash cannot cause.
@@ -24,11 +24,11 @@ package struct ScannedSegment {
     /// The segment up to the last complete transaction before any invalid data.
     let segment: JournalSegment
     package let summary: JournalSummary
-    package let size: Int
-    package let end: End
+    package let fileBytes: Int
+    package let end: TailState
 
     /// Whether the header, which holds the format description and the preceding GTID state, could be read.
-    var hasHead: Bool { summary.formatDescription != nil && summary.initialGTIDState != nil }
+    var hasValidHeader: Bool { summary.formatDescription != nil && summary.initialGTIDState != nil }
 
     init(_ directory: String, _ number: UInt32) throws(JournalProblem) {
         let path = JournalFiles.path(directory, JournalSegment(number: number, after: .start, last: .start, bytes: 0))
@@ -38,13 +38,13 @@ package struct ScannedSegment {
         var status = stat()
         guard fstat(descriptor, &status) == 0 else { throw .system(path, SystemError("fstat")) }
         self.path = path
-        size = Int(status.st_size)
+        fileBytes = Int(status.st_size)
         var scanner = JournalScanner(checksum: Digests.crc32)
         let fault = try Self.scan(descriptor, path, &scanner)
         summary = scanner.summary
         end = try Self.end(scanner, fault, descriptor, path)
         let after = summary.initialGTIDState?.filter { $0.domain == 0 }.map { Position($0) }.max() ?? .start
-        segment = JournalSegment(number: number, after: after, last: summary.last.map { Position($0) } ?? after, bytes: Int(summary.validBytes))
+        segment = JournalSegment(number: number, after: after, last: summary.lastGTID.map { Position($0) } ?? after, bytes: Int(summary.validBytes))
     }
 
     private static func scan(_ descriptor: Int32, _ path: String, _ scanner: inout JournalScanner) throws(JournalProblem) -> JournalFault? {
@@ -65,11 +65,11 @@ package struct ScannedSegment {
 
     private static func end(
         _ scanner: JournalScanner, _ fault: JournalFault?, _ descriptor: Int32, _ path: String
-    ) throws(JournalProblem) -> End {
+    ) throws(JournalProblem) -> TailState {
         let at = Int(fault?.offset ?? scanner.offset)
         let open = scanner.summary.openGroup
         let hasRest = try holdsMoreThanZeros(descriptor, path, from: at)
-        if !hasRest, open == nil { return .whole }
+        if !hasRest, open == nil { return .clean }
         let why = hasRest ? "\(fault?.error ?? .truncated)" : open.map { "transaction \($0) is incomplete" } ?? ""
         return try BinlogFileReader.firstValidEvent(in: path, from: at) == nil ? .torn(at: at, why) : .damaged(at: at, why)
     }

@@ -3,14 +3,14 @@
 /// One slow sync clears `isFast`, so a slow or hung disk blocks the loop only once. A run of fast syncs sets it again.
 package struct SyncLatencyTracker: Sendable {
     /// The longest that a sync may block the loop.
-    static let fastNs: UInt64 = 1_000_000
-    static let neededInARow = 8
+    static let fastSyncNsMax: UInt64 = 1_000_000
+    static let fastSyncsRequired = 8
 
-    private(set) var inARow = 0
+    private(set) var consecutiveFastSyncs = 0
 
-    package var isFast: Bool { inARow >= Self.neededInARow }
+    package var isFast: Bool { consecutiveFastSyncs >= Self.fastSyncsRequired }
 
-    package mutating func synced(in nanoseconds: UInt64) {
-        inARow = nanoseconds <= Self.fastNs ? min(inARow + 1, Self.neededInARow) : 0
+    package mutating func recordSync(in nanoseconds: UInt64) {
+        consecutiveFastSyncs = nanoseconds <= Self.fastSyncNsMax ? min(consecutiveFastSyncs + 1, Self.fastSyncsRequired) : 0
     }
 }

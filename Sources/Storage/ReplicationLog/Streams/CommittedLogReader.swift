@@ -10,31 +10,31 @@ import MariaDBConnector
     package typealias Consumer = @LoopActor (_ transaction: GTID, _ event: UnsafeRawBufferPointer, _ isLast: Bool) -> Bool
 
     /// The timeout of one wait for a commit. The reader then waits again.
-    private static let waitMs = 10_000
+    private static let commitWaitMs = 10_000
 
     /// The last transaction that was delivered completely. After a failure, a new reader continues from here.
     package private(set) var position: Position
     private let loop: EventLoop
-    private let applied: AppliedPosition
+    private let appliedPosition: AppliedPosition
     /// The value of `AppliedPosition.term` at the start. If that changes, the database may have rolled back buffered transactions.
     private let term: Int
     private let consume: Consumer
-    private var failed: (@LoopActor (String) -> Void)?
-    private var binlog: BinlogReader?
-    private var groups = GroupTracker()
-    private var pin: RetentionPin?
-    private var wait: AppliedPosition.Wait?
+    private var onFailure: (@LoopActor (String) -> Void)?
+    private var binlogReader: BinlogReader?
+    private var groupTracker = GroupTracker()
+    private var retentionPin: RetentionPin?
+    private var commitWait: AppliedPosition.WaitHandle?
 
     init(_ log: ReplicationLog, after start: Position, readerID: UInt32, consume: @escaping Consumer, failed: @escaping @LoopActor (String) -> Void) {
-        (position, loop, applied, term) = (start, log.loop, log.database.applied, log.database.applied.term)
+        (position, loop, appliedPosition, term) = (start, log.loop, log.database.appliedPosition, log.database.appliedPosition.generation)
         self.consume = consume
-        self.failed = failed
-        guard let target = log.database.administrator else {
+        self.onFailure = failed
+        guard let target = log.database.administratorTarget else {
             loop.after(milliseconds: 0) { [self] in fail("the database is down") }
             return
         }
-        pin = log.pin { [self] in position }
-        binlog = BinlogReader(loop, target, after: start, serverID: readerID, name: "ddbnode-log-\(readerID)") { [self] event, _ in
+        retentionPin = log.retainLog { [self] in position }
+        binlogReader = BinlogReader(loop, target, after: start, serverID: readerID, name: "ddbnode-log-\(readerID)") { [self] event, _ in
             received(event)
         } ended: { [self] end in
             switch end {
@@ -43,28 +43,28 @@ import MariaDBConnector
         }
     }
 
-    package func resume() { if wait == nil { binlog?.resume() } }
+    package func resume() { if commitWait == nil { binlogReader?.resume() } }
 
     /// Releases the pin. No callback follows.
     package func close() {
-        failed = nil
-        applied.cancel(wait.take())
-        binlog.take()?.close()
-        pin.take()?.release()
+        onFailure = nil
+        appliedPosition.cancel(commitWait.take())
+        binlogReader.take()?.close()
+        retentionPin.take()?.release()
     }
 
     private func received(_ event: UnsafeRawBufferPointer) -> Bool {
         let step: EventStep
-        do throws(BinlogError) { step = try groups.received(event) } catch {
+        do throws(BinlogError) { step = try groupTracker.received(event) } catch {
             fail(error.description)
             return false
         }
         switch step {
         case .ignored, .formatDescription: return true
-        case .groupBegan(let gtid) where applied.value < Position(gtid):
+        case .groupBegan(let gtid) where appliedPosition.value < Position(gtid):
             awaitCommit(of: gtid, firstEvent: Array(event))
             return false
-        case .groupBegan, .groupContinued: return groups.openGroup.map { consume($0, event, false) } ?? true
+        case .groupBegan, .groupContinued: return groupTracker.openGroup.map { consume($0, event, false) } ?? true
         case .groupEnded(let gtid):
             position = Position(gtid)
             return consume(gtid, event, true)
@@ -73,18 +73,18 @@ import MariaDBConnector
 
     /// Delays a transaction until it is committed, because a master's binlog contains it before a quorum stores it.
     private func awaitCommit(of gtid: GTID, firstEvent: [UInt8]) {
-        let pending = applied.wait(for: Position(gtid), milliseconds: Self.waitMs, on: loop) { [self] isCommitted in
-            wait = nil
-            guard applied.term == term else { return fail("this node is no longer master") }
+        let pending = appliedPosition.wait(for: Position(gtid), milliseconds: Self.commitWaitMs, on: loop) { [self] isCommitted in
+            commitWait = nil
+            guard appliedPosition.generation == term else { return fail("this node is no longer master") }
             guard isCommitted else { return awaitCommit(of: gtid, firstEvent: firstEvent) }
             // Resume in a later loop turn, because the binlog reader may not have paused yet.
             if firstEvent.withUnsafeBytes({ consume(gtid, $0, false) }) { loop.after(milliseconds: 0) { [self] in resume() } }
         }
-        if pending != nil { wait = pending }
+        if pending != nil { commitWait = pending }
     }
 
     private func fail(_ reason: String) {
-        let failed = failed
+        let failed = onFailure
         close()
         failed?(reason)
     }

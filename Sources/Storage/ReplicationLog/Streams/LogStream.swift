@@ -19,12 +19,12 @@ extension BinlogStream: LogStream {}
 
     private let loop: EventLoop
     /// Returns the next read operation, or nil if there is nothing to read for now.
-    private let next: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?
+    private let nextReadOperation: @LoopActor () -> (@Sendable () throws(JournalProblem) -> LogChunk)?
     /// Returning false pauses the stream until `resume()`.
-    private let take: @LoopActor (_ frame: [UInt8], _ last: Position?) -> Bool
-    private let failed: @LoopActor (String) -> Void
+    private let consumeFrame: @LoopActor (_ frame: [UInt8], _ last: Position?) -> Bool
+    private let onFailure: @LoopActor (String) -> Void
     private var isReading = false
-    private var mayGoOn = true
+    private var consumerHasRoom = true
     private var isClosed = false
 
     package init(
@@ -32,45 +32,45 @@ extension BinlogStream: LogStream {}
         take: @escaping @LoopActor ([UInt8], Position?) -> Bool, failed: @escaping @LoopActor (String) -> Void
     ) {
         self.loop = loop
-        self.next = next
-        self.take = take
-        self.failed = failed
+        self.nextReadOperation = next
+        self.consumeFrame = take
+        self.onFailure = failed
     }
 
     /// Whether all available data has been delivered.
-    package var isAtEnd: Bool { !isReading && next() == nil }
+    package var isAtEnd: Bool { !isReading && nextReadOperation() == nil }
 
     /// Starts the next read if more data is available.
-    package func pump() {
-        guard !isClosed, !isReading, mayGoOn, let read = next() else { return }
+    package func startNextRead() {
+        guard !isClosed, !isReading, consumerHasRoom, let read = nextReadOperation() else { return }
         isReading = true
         loop.run(on: Self.queue) {
             Result { () throws(JournalProblem) in try read() }
         } done: { [self] in
-            self.read($0)
+            self.readFinished($0)
         }
     }
 
-    private func read(_ result: Result<LogChunk, JournalProblem>) {
+    private func readFinished(_ result: Result<LogChunk, JournalProblem>) {
         isReading = false
         guard !isClosed else { return }
         switch result {
         case .failure(let problem):
             isClosed = true
-            failed("\(problem)")
+            onFailure("\(problem)")
         case .success(let piece):
             if !piece.events.isEmpty {
                 var frame: [UInt8] = []
-                (piece.isMore ? Frame.moreEvents(piece.events) : .events(piece.events)).encode(into: &frame)
-                mayGoOn = take(frame, piece.last)
+                (piece.startsMidEvent ? Frame.moreEvents(piece.events) : .events(piece.events)).encode(into: &frame)
+                consumerHasRoom = consumeFrame(frame, piece.lastTransaction)
             }
-            pump()
+            startNextRead()
         }
     }
 
     package func resume() {
-        mayGoOn = true
-        pump()
+        consumerHasRoom = true
+        startNextRead()
     }
 
     package func close() { isClosed = true }
@@ -87,10 +87,10 @@ extension FileStream {
             loop,
             next: {
                 let index = journal.index
-                guard reader.hasMore(in: index) else { return nil }
+                guard reader.hasUnreadData(in: index) else { return nil }
                 return { () throws(JournalProblem) in
                     let isMore = reader.isWithinEvent
-                    do throws(JournalReadProblem) { return LogChunk(events: try reader.read(index), isMore: isMore) } catch { throw .unread(error) }
+                    do throws(JournalReadProblem) { return LogChunk(events: try reader.read(index), isMore: isMore) } catch { throw .readFailed(error) }
                 }
             }, take: { frame, _ in take(frame) }, failed: failed)
     }
@@ -101,6 +101,6 @@ extension FileStream {
         failed: @escaping @LoopActor (String) -> Void
     ) -> FileStream {
         let cursor = BinlogFileCursor(directory, after: position, upTo: end)
-        return FileStream(loop, next: { { () throws(JournalProblem) in try cursor.read() } }, take: take, failed: failed)
+        return FileStream(loop, next: { { () throws(JournalProblem) in try cursor.readChunk() } }, take: take, failed: failed)
     }
 }

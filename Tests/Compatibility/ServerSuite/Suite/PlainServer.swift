@@ -22,7 +22,7 @@ final class PlainServer {
         self.client = client
         try Files.makeDirectory(directory)
         var options = PrivateServerOptions(directory: directory, serverID: 1, role: .master)
-        options.extra = settings
+        options.operatorSettings = settings
         options.accounts = [Self.administrator, client]
         let events = Events()
         self.events = events

@@ -2,11 +2,11 @@ package import EventLoop
 package import TableChecksums
 
 /// A one-shot result with a single waiter. Results after the first are ignored.
-@LoopActor package final class Answer<Value: Sendable> {
+@LoopActor package final class OneShotResult<Value: Sendable> {
     private var result: Result<Value, VerifyError>?
     private var waiter: CheckedContinuation<Result<Value, VerifyError>, Never>?
 
-    package func give(_ result: Result<Value, VerifyError>) {
+    package func resolve(_ result: Result<Value, VerifyError>) {
         guard self.result == nil else { return }
         self.result = result
         waiter?.resume(returning: result)

@@ -1,11 +1,11 @@
 import Glibc
 
 /// The event that ended a wait.
-enum Wait: Equatable {
+enum WaitOutcome: Equatable {
     case stop, exit, readable, timeout
 
     /// Blocks until an event occurs or the deadline passes. Simultaneous events have the priority exit, stop, readable.
-    static func first(stop: StopRequest?, exitOf process: Int32 = -1, readable: Int32 = -1, untilMs: UInt64) -> Wait {
+    static func waitForFirst(stop: StopRequest?, exitOf process: Int32 = -1, readable: Int32 = -1, untilMs: UInt64) -> WaitOutcome {
         while true {
             var watched = [process, stop?.descriptor ?? -1, readable].map { pollfd(fd: $0, events: Int16(POLLIN), revents: 0) }
             let now = System.monotonicMs()

@@ -1,0 +1,47 @@
+import ClusterModel
+import EventLoop
+import TableChecksums
+
+/// The result of comparing one table's schema across nodes.
+struct SchemaComparison {
+    /// The table's schema on the master, or nil if the master has no such table.
+    package let masterSchema: TableSchema?
+    package private(set) var matchingNodes: [NodeID] = []
+    /// A description of the difference for each node whose schema differs from the master's.
+    private(set) var differenceByNode: [NodeID: String] = [:]
+    package private(set) var readErrorByNode: [NodeID: String] = [:]
+
+    /// Reads each node's current schema of the table. A lagging node may appear to differ.
+    @LoopActor package static func read(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> SchemaComparison {
+        let replies = await snapshots.sendToAll([snapshots.masterID] + snapshots.slaveIDs, .readSchema(name, atLeast: 0))
+        guard let own = replies[snapshots.masterID] else { throw .nodeLost("the master is unreachable") }
+        return SchemaComparison(try own.get().schema, replies, snapshots)
+    }
+
+    /// Compares the schemas again after the slaves have caught up with the master. Throws if the master's schema changes meanwhile.
+    @LoopActor package static func confirmDifference(_ name: TableName, _ snapshots: VerifySnapshots) async throws(VerifyError) -> SchemaComparison {
+        let before = try await snapshots.sendRequest(snapshots.masterID, .readSchema(name, atLeast: 0))
+        let replies = await snapshots.sendToAll(snapshots.slaveIDs, .readSchema(name, atLeast: before.appliedSequence))
+        let after = try await snapshots.sendRequest(snapshots.masterID, .readSchema(name, atLeast: 0))
+        guard before.schema == after.schema else { throw .schemaChanged("on the master, during the comparison") }
+        return SchemaComparison(after.schema, replies, snapshots)
+    }
+
+    @LoopActor private init(_ master: TableSchema?, _ replies: [NodeID: Result<VerifyReply, VerifyError>], _ snapshots: VerifySnapshots) {
+        self.masterSchema = master
+        for id in snapshots.slaveIDs {
+            switch replies[id] {
+            case .success(let reply):
+                switch (master, reply.schema) {
+                case (let wanted, let found) where wanted == found: matchingNodes.append(id)
+                case (let wanted?, let found?): differenceByNode[id] = wanted.describeDifference(found)
+                case (_, nil): differenceByNode[id] = "it is missing here"
+                case (nil, _): differenceByNode[id] = "it is here, and not on the master"
+                }
+            case .failure(.nodeLost(let why)): snapshots.dropParticipant(id, why)
+            case .failure(let problem): readErrorByNode[id] = problem.explanation
+            case nil: break
+            }
+        }
+    }
+}
