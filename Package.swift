@@ -89,8 +89,8 @@ let product: [Target] = [
     module(
         "Sources/Control/Monitoring",
         [
-            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig", "NodeCore",
-            "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "Telemetry",
+            "ClusterModel", "Consensus", "DataDirectory", "EventLoop", "LocalDatabase", "MariaDBServer", "NodeConfig", "NodeCore", "NodeLogging",
+            "PeerProtocol", "PeerTransport", "Replication", "SessionRuntime", "Telemetry",
         ]),
     module(
         "Sources/Control/ConsistencyCheck",
@@ -116,9 +116,9 @@ let product: [Target] = [
     module(
         "Sources/Sessions/SessionRuntime",
         [
-            "AdminAPI", "AdminService", "Authentication", "BinlogFormat", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests",
-            "EventLoop", "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol",
-            "SessionMachine", "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
+            "AdminAPI", "AdminService", "Authentication", "CSystem", "ClusterModel", "Consensus", "DequeModule", "Digests", "EventLoop",
+            "LocalDatabase", "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerProtocol", "SessionMachine",
+            "StatementGate", "SystemIO", "TLS", "Telemetry", "TextProtocol",
         ]),
     pure("Sources/Sessions/SessionMachine", ["ClusterModel", "MySQLProtocol", "StatementGate"]),
     module(
@@ -138,13 +138,13 @@ let product: [Target] = [
         [
             "AdminAPI", "BinlogFormat", "ClusterModel", "Consensus", "ConsistencyCheck", "DataDirectory", "Digests", "EventLoop", "LocalDatabase",
             "MariaDBConnector", "MySQLProtocol", "NodeConfig", "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog",
-            "Snapshots", "StatementGate", "SystemIO", "Telemetry",
+            "Snapshots", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Cluster/Snapshots",
         [
             "AdminAPI", "ClusterModel", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "MariaDBServer", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SystemIO", "TableChecksums", "Telemetry",
+            "NodeCore", "NodeLogging", "PeerTransport", "Replication", "ReplicationLog", "SystemIO", "Telemetry",
         ]),
     module(
         "Sources/Cluster/PeerTransport",
@@ -185,7 +185,7 @@ let product: [Target] = [
     module("Sources/Platform/NodeConfig", ["ClusterModel", "SystemIO"]),
     module("Sources/Platform/NodeLogging", ["CSystem", "EventLoop", "Logging", "SystemIO", "TextProtocol"]),
     module("Sources/Platform/SystemIO", []),
-    module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop", "NodeConfig"]),
+    module("Sources/Platform/TLS", ["COpenSSL", "Digests", "EventLoop"]),
     .target(name: "CSystem", path: "Sources/Platform/C/CSystem"),
     library("Sources/Platform/C/CEdit", pkgConfig: "libedit", apt: "libedit-dev"),
     library("Sources/Platform/C/CMariaDB", pkgConfig: "libmariadb", apt: "libmariadb-dev"),

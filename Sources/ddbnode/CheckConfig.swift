@@ -1,7 +1,6 @@
 import ArgumentParser
 import LocalDatabase
 import NodeConfig
-import NodeRuntime
 
 /// `ddbnode check-config FILE`: validates a configuration file and prints the effective settings.
 struct CheckConfig: ParsableCommand {

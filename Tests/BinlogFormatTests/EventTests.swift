@@ -83,7 +83,8 @@ import Testing
 
     @Test func `a GTID event names its group and how it ends`() throws {
         let sequence = UInt64(1) << 40
-        let event = makeEvent(.gtid, server: 9, little(sequence) + little(UInt32(3)) + [GTIDEvent.standaloneFlag | GTIDEvent.ddlFlag] + little(UInt64(0)))
+        let event = makeEvent(
+            .gtid, server: 9, little(sequence) + little(UInt32(3)) + [GTIDEvent.standaloneFlag | GTIDEvent.ddlFlag] + little(UInt64(0)))
         let read = try event.withUnsafeBytes { try GTIDEvent(event: $0, header: #require(EventHeader($0))) }
         #expect(read.gtid == GTID(domain: 3, server: 9, sequence: sequence))
         #expect(read.isStandalone && read.isDDL)

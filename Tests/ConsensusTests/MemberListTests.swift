@@ -39,7 +39,8 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         #expect(whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: true)) == nil)
         #expect(whole.validationError(for: NodeIdentity(id: node(3), uuid: "u3", isWitness: false)) == nil, "a removed node knows that it is")
         #expect(MemberList.unknown.validationError(for: NodeIdentity(id: nil, uuid: "u9", isWitness: false)) == nil)
-        #expect(whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: false)) == .ownOfOtherKind(node(4), listedAsWitness: true))
+        #expect(
+            whole.validationError(for: NodeIdentity(id: node(4), uuid: "u4", isWitness: false)) == .ownOfOtherKind(node(4), listedAsWitness: true))
         #expect(whole.validationError(for: NodeIdentity(id: nil, uuid: "u2", isWitness: false)) == .ownUnderOtherID(node(2), own: nil))
     }
 }

@@ -47,7 +47,8 @@ import Testing
         let short = standing(acknowledged: end(12))
         #expect(promotion([answer(3)], short) == .refused(.acknowledgedWriteMissing))
         #expect(promotion([answer(3)], short, isForced: true) == .leadWithoutMajority(reached: [node(2), node(3)], isSafe: false))
-        #expect(promotion([answer(3), answer(4)], short, isForced: true) == .leadWithoutMajority(reached: [node(2), node(3), node(4)], isSafe: false))
+        #expect(
+            promotion([answer(3), answer(4)], short, isForced: true) == .leadWithoutMajority(reached: [node(2), node(3), node(4)], isSafe: false))
         // Another one's loss counts as well.
         #expect(promotion([answer(3, 9, acknowledged: end(12)), answer(4)]) == .refused(.acknowledgedWriteMissing))
     }

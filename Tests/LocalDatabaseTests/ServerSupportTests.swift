@@ -6,7 +6,9 @@ import Testing
     private func server(_ version: String, _ more: [[String?]] = []) -> ServerSupport { ServerSupport(rows: [["version", version]] + more) }
 
     @Test func `a tested series passes, and a later one gets a warning`() {
-        for version in ["10.11.19-MariaDB-log", "11.8.9-MariaDB"] { #expect(server(version).unsupportedReason == nil && server(version).untestedVersionWarning == nil) }
+        for version in ["10.11.19-MariaDB-log", "11.8.9-MariaDB"] {
+            #expect(server(version).unsupportedReason == nil && server(version).untestedVersionWarning == nil)
+        }
         let later = server("12.3.1-MariaDB", [["binlog_storage_engine", ""], ["innodb_log_archive", "OFF"]])
         #expect(later.unsupportedReason == nil && later.untestedVersionWarning?.contains("12.3") == true)
     }

@@ -28,7 +28,8 @@ struct AccountTests {
     @Test func `what the node depends on cannot be set otherwise`() async throws {
         let lab = try Lab()
         var options = lab.options()
-        options.operatorSettings += [("log-bin", "other"), ("server-id", "9"), ("skip-grant-tables", "1"), ("performance-schema", "1")].map(ServerSetting.init)
+        options.operatorSettings += [("log-bin", "other"), ("server-id", "9"), ("skip-grant-tables", "1"), ("performance-schema", "1")].map(
+            ServerSetting.init)
         let watched = Watched(options)
         _ = try await watched.ready()
         let values = lab.sql("SELECT @@server_id, @@log_bin_basename, @@performance_schema, @@skip_networking, CURRENT_USER()").output

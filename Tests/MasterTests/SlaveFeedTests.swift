@@ -91,7 +91,9 @@ import Testing
             #expect(slow.0.feed.nextFanoutBatch == nil, "it reads by itself")
             try await onLoop { _ in try slow.1.begin() }
             try await until("the last row at the slow one") { slow.1.has("the last row") }
-            try await until("both at the binlog's end") { fast.0.feed.nextFanoutBatch != nil && slow.0.feed.nextFanoutBatch == fast.0.feed.nextFanoutBatch }
+            try await until("both at the binlog's end") {
+                fast.0.feed.nextFanoutBatch != nil && slow.0.feed.nextFanoutBatch == fast.0.feed.nextFanoutBatch
+            }
             #expect(fast.0.gone == nil && slow.0.gone == nil)
             try await onLoop { _ in
                 for (link, slave) in [fast, slow] {

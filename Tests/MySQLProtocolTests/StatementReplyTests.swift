@@ -22,7 +22,7 @@ import Testing
 
     @Test func `a write tells its rows, its id and its GTID`() {
         var reply = StatementReply()
-        var end = StatementEnd(affected: 1, insertID: 7, status: [.autocommit, .sessionChanged])
+        var end = StatementEnd(affectedRows: 1, insertID: 7, status: [.autocommit, .sessionChanged])
         end.sessionChange.gtid = GTID("0-1-24")
         end.sessionChange.hasStateChange = true
         end.sessionChange.rawStateInfo = [0, 0x11, 9] + Array("last_gtid".utf8) + text("0-1-24") + [2, 1, 0x31]

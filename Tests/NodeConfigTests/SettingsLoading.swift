@@ -3,7 +3,9 @@ import ClusterModel
 @testable import NodeConfig
 
 /// Reads `text` as the file `node.json`, with the flags that `set` sets.
-func load(_ text: String? = nil, isOpenToOthers: Bool = false, _ set: (inout CommandLineFlags) -> Void = { _ in }) -> Result<NodeSettings, ConfigProblems> {
+func load(_ text: String? = nil, isOpenToOthers: Bool = false, _ set: (inout CommandLineFlags) -> Void = { _ in }) -> Result<
+    NodeSettings, ConfigProblems
+> {
     var flags = CommandLineFlags()
     set(&flags)
     let source = text == nil ? nil : "node.json"

@@ -35,7 +35,9 @@ import Testing
     }
 
     @Test func `times in a line don't make it another, names and addresses do`() {
-        func key(_ why: String, _ slave: String = "2@10.0.0.1:7001") -> String { LogRateLimiter<Int>.deduplicationKey("m", [("slave", slave), ("why", why)]) }
+        func key(_ why: String, _ slave: String = "2@10.0.0.1:7001") -> String {
+            LogRateLimiter<Int>.deduplicationKey("m", [("slave", slave), ("why", why)])
+        }
         #expect(key("nothing came for 10023 ms") == key("nothing came for 10011 ms"))
         #expect(key("x") != key("y"))
         #expect(key("x") != key("x", "3@10.0.0.1:7001"))

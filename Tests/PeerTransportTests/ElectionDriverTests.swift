@@ -53,7 +53,8 @@ import Testing
         let id = try node(number)
         let request = VoteRequest(kind: .vote, epoch: Epoch(rawValue: epoch), logEnd: .start, stamp: host.configuration.stamp)
         return try await onLoop { _ in
-            driver.handleRequest(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }.first
+            driver.handleRequest(.vote(request), from: id, uuid: "u\(number)").compactMap { if case .vote(let reply) = $0 { reply } else { nil } }
+                .first
         }
     }
 

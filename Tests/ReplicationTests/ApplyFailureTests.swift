@@ -33,7 +33,9 @@ private func at(_ sequence: UInt64) -> Position { Position(GTID(domain: 0, serve
         ApplyMonitor.ReplicaThreadStatus(applies: applies, receives: receives, error: error, explanation: explanation, applied: at(applied))
     }
 
-    private mutating func saw(_ look: ApplyMonitor.ReplicaThreadStatus, _ nowMs: Int = 0) -> Bool? { watch.recordSample(look, nowMs: nowMs)?.isPermanent }
+    private mutating func saw(_ look: ApplyMonitor.ReplicaThreadStatus, _ nowMs: Int = 0) -> Bool? {
+        watch.recordSample(look, nowMs: nowMs)?.isPermanent
+    }
 
     @Test mutating func `an error that does not pass is believed when another attempt ends in it`() {
         #expect(saw(look(1062)) == false)

@@ -227,7 +227,8 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     @Test func `a greeting can't be replayed on another link`() throws {
         var first = try Pair()
-        guard case .send(let challenge) = first.master.initialActions.first, case .send(let greeting) = first.slave.received(challenge, nowMs: 0).first
+        guard case .send(let challenge) = first.master.initialActions.first,
+            case .send(let greeting) = first.slave.received(challenge, nowMs: 0).first
         else {
             Issue.record("no greeting")
             return
@@ -272,7 +273,8 @@ private func wire(_ frame: Frame) throws -> Frame {
 
     private func answer(_ uuid: String, _ members: [UInt32: String]) throws -> Frame? {
         var (master, slave) = try pair(uuid, members)
-        guard case .send(let challenge) = master.initialActions.first, case .send(let frame) = slave.received(try wire(challenge), nowMs: 0).first else {
+        guard case .send(let challenge) = master.initialActions.first, case .send(let frame) = slave.received(try wire(challenge), nowMs: 0).first
+        else {
             return nil
         }
         _ = master.received(frame, nowMs: 0)

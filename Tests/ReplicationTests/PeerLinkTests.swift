@@ -61,7 +61,8 @@ private struct Peers {
         var peers = try Peers()
         let hello = Frame.Hello(cluster: "ddb", uuid: "ab", id: 1, address: "h:1", nonce: [UInt8](repeating: 5, count: 32), proof: [])
         var slave = ReceiverMachine(identity(), hello: hello, checksum: { crc, _ in crc }, timeoutMs: 1000, nowMs: 0)
-        guard case .send(let challenge) = peers.answerer.initialActions.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first else {
+        guard case .send(let challenge) = peers.answerer.initialActions.first, case .send(let proved) = slave.received(challenge, nowMs: 0).first
+        else {
             Issue.record("no greeting")
             return
         }

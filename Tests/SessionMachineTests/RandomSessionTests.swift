@@ -40,7 +40,9 @@ import Testing
                 }
                 if Bool.random(using: &dice) { _ = send("COMMIT") }
                 // A client ends a transaction that failed, and waits for the reply, before it goes on.
-                (session.node.notReadyError, session.node.writeRefusal, session.node.delaysNewWrites, session.node.knowsMaster) = (nil, nil, false, true)
+                (session.node.notReadyError, session.node.writeRefusal, session.node.delaysNewWrites, session.node.knowsMaster) = (
+                    nil, nil, false, true
+                )
                 for _ in 0..<2 { #expect(session.send("ROLLBACK").count == 1) }
                 history.append("ROLLBACK")
             }
@@ -71,8 +73,10 @@ import Testing
     private static func deliverStrayEvents(to machine: inout SessionMachine, during pending: SessionMachine.Action, _ context: SessionContext) {
         var actions: [SessionMachine.Action] = []
         switch pending {
-        case .execute: actions = machine.backoffEnded(context) + machine.positionWaitEnded(isReached: true, context) + machine.commitLookedUp(.open, context)
-        case .backOff, .classify, .lookUpCommit, .reply: actions = machine.executionEnded(.succeeded(), context) + machine.stalenessMeasured(0, context)
+        case .execute:
+            actions = machine.backoffEnded(context) + machine.positionWaitEnded(isReached: true, context) + machine.commitLookedUp(.open, context)
+        case .backOff, .classify, .lookUpCommit, .reply:
+            actions = machine.executionEnded(.succeeded(), context) + machine.stalenessMeasured(0, context)
         case .confirmPosition, .awaitPosition, .measureStaleness, .explainUnavailability, .checkSyntax, .adjust: break
         }
         #expect(actions.isEmpty)

@@ -124,7 +124,8 @@ struct SimulatedSession {
         connection = run(statement.classification, on: connection, at: .local)
         machine.state.local.recordExecution(statement.classification, isDriver: machine.state.isDriverClient)
         _ = machine.state.local.recordSuccess(statement.classification, changedSession: false)
-        machine.state.local.recordServerStatus(inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, hasTransactionID: false)
+        machine.state.local.recordServerStatus(
+            inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, hasTransactionID: false)
         local = machine.state.local.pins.isEmpty ? nil : connection
         return .succeeded()
     }

@@ -125,7 +125,8 @@ import TextProtocol
                 node.change { ($0.statementRole, $0.roleChangeCount) = (.master, 1) }
                 node.service.use(
                     ClientDatabase(
-                        target: target, defaults: node.service.environment.defaults, administrator: TestServer.account, granting: TestServer.account))
+                        target: target, defaults: node.service.environment.defaults, administratorAccount: TestServer.account,
+                        grantingAccount: TestServer.account))
                 node.service.masterChanged()
             }
             #expect(try await until("the write") { client.replies.count == 2 ? client.replies[1].end.affectedRows : nil } == 1)
@@ -155,7 +156,9 @@ import TextProtocol
             try await onLoop { _ in
                 client.send(statement("INSERT INTO test.unsure SELECT SLEEP(30)"), statement("INSERT INTO test.unsure VALUES (2)"))
             }
-            try await until("the statement") { master.service.sessions.values.contains { $0.sessionRow.databaseConnectionID != nil && $0.sessionRow.state == .running } }
+            try await until("the statement") {
+                master.service.sessions.values.contains { $0.sessionRow.databaseConnectionID != nil && $0.sessionRow.state == .running }
+            }
             try await onLoop { _ in for session in Array(master.service.sessions.values) { session.client?.close() } }
             try await until("both replies") { client.replies.count == 3 }
             #expect(client.replies.dropFirst().map(\.code) == ["CONNECTION-LOST", "CONNECTION-LOST"])

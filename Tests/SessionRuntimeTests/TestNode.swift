@@ -49,7 +49,8 @@ import TextProtocol
         let node = try await onLoop { TestNode($0, role, kept) }
         var target = server.target(setup: [defaults.connectionSetupSQL(statementMs: 0, waitTimeoutS: 1000)])
         if role == .slave { target.setupStatements.append("SET SESSION TRANSACTION READ ONLY") }
-        node.service.use(ClientDatabase(target: target, defaults: defaults, administrator: TestServer.account, granting: TestServer.account))
+        node.service.use(
+            ClientDatabase(target: target, defaults: defaults, administratorAccount: TestServer.account, grantingAccount: TestServer.account))
         node.service.environment.administratorConnection.setTarget(server.target())
         return node
     }

@@ -144,7 +144,8 @@ struct FactsTests {
 
     @Test func `a sequence's values in Oracle's spelling are seen where the mode has it`() {
         for (fact, text) in [
-            (SessionFacts.advancesSequence, "SELECT d.s.nextval"), (.readsLastSequenceValue, "SELECT s.currval"), (.readsLastSequenceValue, "SELECT `s`.`currval`"),
+            (SessionFacts.advancesSequence, "SELECT d.s.nextval"), (.readsLastSequenceValue, "SELECT s.currval"),
+            (.readsLastSequenceValue, "SELECT `s`.`currval`"),
         ] {
             #expect(sorted(text, mode: LexicalMode(sqlMode: "ORACLE")).classification?.sessionFacts == fact, "\(text)")
             #expect(sorted(text).classification?.sessionFacts == [], "\(text)")

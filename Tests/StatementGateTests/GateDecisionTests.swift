@@ -156,5 +156,5 @@ struct VerdictTests {
 }
 
 extension Classification {
-    fileprivate var administersOnly: Bool { (office == .server || office == .connections) && !facts.contains(.locksTables) }
+    fileprivate var administersOnly: Bool { (adminScope == .server || adminScope == .connections) && !sessionFacts.contains(.locksTables) }
 }

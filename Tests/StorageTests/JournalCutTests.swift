@@ -54,7 +54,8 @@ struct JournalCutTests {
         let cut = try files.truncate(to: at(count), savingTo: saved)
         let gone = made[count...]
         let expected = JournalCut(
-            transactions: gone.count, first: gone.first?.gtid, last: gone.last?.gtid, bytes: gone.reduce(0) { $0 + $1.bytes.count }, savedTo: saved)
+            transactionCount: gone.count, firstGTID: gone.first?.gtid, lastGTID: gone.last?.gtid, eventBytes: gone.reduce(0) { $0 + $1.bytes.count },
+            savedPath: saved)
         #expect(cut == expected)
         #expect(files.state.writtenPosition == at(count) && files.state.durablePosition == at(count) && files.history == history(count))
         let tail = try Made.scan(saved)

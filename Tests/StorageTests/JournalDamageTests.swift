@@ -72,7 +72,10 @@ struct JournalDamageTests {
         guard held < count else { return }
         // It is known that more was acknowledged, and what was wrong is told.
         #expect(LogEnd(state.writtenPosition) < state.acknowledgedLimit.logEnd, "\(what): silently shorter")
-        #expect(VoterState(logEnd: LogEnd(state.writtenPosition), acknowledged: state.acknowledgedLimit.logEnd, configuration: .unknown, isElectable: true).hasLostAckedEntries)
+        #expect(
+            VoterState(
+                logEnd: LogEnd(state.writtenPosition), acknowledged: state.acknowledgedLimit.logEnd, configuration: .unknown, isElectable: true
+            ).hasLostAckedEntries)
         // The next opening finds it in order, and still knows.
         let again = try open()
         #expect(again.state.writtenPosition == state.writtenPosition && again.state.acknowledgedLimit == state.acknowledgedLimit, "\(what)")
@@ -167,7 +170,9 @@ struct JournalDamageTests {
             for bytes in [Array(whole[..<at]), whole.enumerated().map { $0 == at ? $1 ^ 1 << (at % 8) : $1 }] {
                 File.write(bytes, to: start)
                 let opened = try open()
-                #expect(opened.state.isNew && opened.findings.map(\.kind) == [.startLost] && opened.state.acknowledgedLimit == .upTo(gtid(5)), "byte \(at)")
+                #expect(
+                    opened.state.isNew && opened.findings.map(\.kind) == [.startLost] && opened.state.acknowledgedLimit == .upTo(gtid(5)),
+                    "byte \(at)")
             }
         }
         File.write(Array("\(gtid(5))\n".utf8), to: start)
@@ -218,7 +223,7 @@ struct JournalDamageTests {
         let files = try open()
         #expect(
             files.findings == [
-                JournalFinding(kind: .tornEnd, file: path(1), offset: whole.count + 42, bytes: 50, why: "a binlog event is cut short")
+                JournalFinding(kind: .tornEnd, file: path(1), offset: whole.count + 42, removedBytes: 50, reason: "a binlog event is cut short")
             ])
         #expect(files.state.writtenPosition == gtid(7) && files.state.acknowledgedLimit == .upTo(gtid(7)))
         File.write(whole + [UInt8](repeating: 0, count: 4096), to: path(1))
@@ -241,7 +246,8 @@ struct JournalDamageTests {
         let line = explanation + " " + ChecksummedText.checksum(explanation)
         File.write(Array((line + String(repeating: " ", count: JournalMark.recordBytes - 1 - line.utf8.count) + "\n").utf8), to: mark)
         let opened = try open()
-        #expect(opened.findings.map(\.kind) == [.tornEnd] && opened.state.writtenPosition == gtid(5) && opened.state.acknowledgedLimit == .upTo(gtid(5)))
+        #expect(
+            opened.findings.map(\.kind) == [.tornEnd] && opened.state.writtenPosition == gtid(5) && opened.state.acknowledgedLimit == .upTo(gtid(5)))
         // What was acknowledged is no such thing.
         restore(copy)
         var early = File.read(path(1))

@@ -125,7 +125,8 @@ enum Made {
     static func transaction(_ epoch: UInt64, _ node: UInt32, _ sequence: UInt64) throws -> Recording.Transaction {
         let writer = NodeID(rawValue: node).flatMap { WriterID(epoch: Epoch(rawValue: epoch), node: $0) }
         let gtid = try #require(writer.map { GTID(domain: 0, server: $0.serverID, sequence: sequence) })
-        return Recording.Transaction(gtid: gtid, bytes: try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32)))
+        return Recording.Transaction(
+            gtid: gtid, bytes: try #require(EpochMarker.encodeTransaction(gtid, timestamp: 1_800_000_000, checksum: Digests.crc32)))
     }
 
     /// Three of node 1, two of node 2 in the second epoch, one of node 1 in the fourth, two of node 3 in the fifth.

@@ -18,7 +18,8 @@ import Testing
         convenience init(_ keys: [ClusterKey], _ accepted: [ClusterKey]) throws {
             let asking = try TLSContext.forOutgoingToNodes(keys).makeTransport()
             try self.init(
-                asking, try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))), accepted).makeTransport())
+                asking,
+                try TLSContext.forIncoming(ClientTLS(identity: TLSIdentity.generate("node", .server(["localhost"]))), accepted).makeTransport())
         }
 
         init(_ asking: any Transport, _ answering: any Transport) throws {

@@ -19,8 +19,10 @@ import Testing
     @Test(arguments: [
         VerifyRequest.prepareSnapshot, .listNodes, .pauseApplying, .endSnapshot, .snapshot(atLeast: 7), .snapshotAt(8), .readSchema(name, atLeast: 9),
         .listTables(database: nil, table: nil, after: nil), .listTables(database: "d", table: "t", after: TableName(database: "d", table: nil)),
-        .findBoundary(name, range, row: 500), .checksum(name, .all), .checksum(name, range), .listRows(name, KeyRange(after: Key(["1", "61"])), rowsMax: 400),
-        .storeDifferences(KnownDifferences()), .storeDifferences(KnownDifferences([.init(.max, name), .init(.unassigned, TableName(database: "a\nb\t'", table: nil))])),
+        .findBoundary(name, range, row: 500), .checksum(name, .all), .checksum(name, range),
+        .listRows(name, KeyRange(after: Key(["1", "61"])), rowsMax: 400),
+        .storeDifferences(KnownDifferences()),
+        .storeDifferences(KnownDifferences([.init(.max, name), .init(.unassigned, TableName(database: "a\nb\t'", table: nil))])),
     ])
     func `a request is read as it was written`(request: VerifyRequest) { #expect(VerifyRequest(request.wireFields) == request) }
 

@@ -44,7 +44,9 @@ import Testing
             incident(1, Incident.switchoverEvent, ["epoch": "2"]), incident(2, Incident.failoverEvent, ["epoch": "4"]),
             incident(3, Incident.switchoverEvent, ["epoch": "5"]), incident(4, Incident.logTruncatedEvent, ["epoch": "5", "last": "0-257-9"]),
         ]
-        let summaries = String(decoding: Incident.historyJSON(all).encodedBytes, as: UTF8.self).matches(of: /"summary":"([^"]*)"/).map { String($0.1) }
+        let summaries = String(decoding: Incident.historyJSON(all).encodedBytes, as: UTF8.self).matches(of: /"summary":"([^"]*)"/).map {
+            String($0.1)
+        }
         #expect(summaries == ["told 1", "told 2; told 4", "told 3", "told 4"])
     }
 

@@ -25,7 +25,8 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
         #expect(
             written { $0.writeOK(.role("slave", node: node, epoch: .first, master: master), into: &$1) }
                 == "OK node=2 role=slave epoch=1 master=127.0.0.1:7001\n")
-        #expect(written { $0.writeOK(.role("slave", node: node, epoch: .first, master: nil), into: &$1) } == "OK node=2 role=slave epoch=1 master=-\n")
+        #expect(
+            written { $0.writeOK(.role("slave", node: node, epoch: .first, master: nil), into: &$1) } == "OK node=2 role=slave epoch=1 master=-\n")
         #expect(written(.json) { $0.writeOK(.pong(node: node, role: "slave"), into: &$1) } == #"{"ok":{"pong":true,"node":2,"role":"slave"}}"# + "\n")
         #expect(written { $0.writeOK(.format(.json), into: &$1) } == "OK format=json\n")
         #expect(written { $0.writeOK([ReplyField](), into: &$1) } == "OK\n")
@@ -44,7 +45,8 @@ private let position = Position(GTID(domain: 0, server: 1, sequence: 42))
                 == #"{"error":{"code":1146,"state":"42S02","message":"Table 'a  b \"' doesn't exist"}}"# + "\n")
         let node = ReplyError(.dropRefused, "a slave may not run DROP; send it to the master at 127.0.0.1:7001")
         #expect(
-            written { $0.writeError(node, into: &$1) } == "ERR DROP-REFUSED 42000 a slave may not run DROP; send it to the master at 127.0.0.1:7001\n")
+            written { $0.writeError(node, into: &$1) } == "ERR DROP-REFUSED 42000 a slave may not run DROP; send it to the master at 127.0.0.1:7001\n"
+        )
         #expect(written(.json) { $0.writeError(node, into: &$1) }.hasPrefix(#"{"error":{"code":"DROP-REFUSED","state":"42000","message":"a slave"#))
     }
 

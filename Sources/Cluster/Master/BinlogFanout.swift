@@ -1,7 +1,6 @@
 package import ClusterModel
 package import EventLoop
 import LocalDatabase
-import MariaDBConnector
 package import NodeCore
 import NodeLogging
 package import Replication
@@ -97,7 +96,8 @@ import ReplicationLog
     private func openStream(after position: Position) {
         eventRing = EventRing(after: position, bytesMax: Self.ringBytesMax)
         (isPaused, gtidGapDescription) = (false, nil)
-        var reader = BinlogStream.Consumer(take: { [weak self] in self?.distributeFrame($0, $1, $2) ?? false }, gone: { [weak self] in self?.streamFailed($0) })
+        var reader = BinlogStream.Consumer(
+            take: { [weak self] in self?.distributeFrame($0, $1, $2) ?? false }, gone: { [weak self] in self?.streamFailed($0) })
         reader.delaysCommits = delaysCommits
         reader.readsAhead = { [weak self] in self?.sendsBeforeLocalSync ?? false }
         reader.onSynced = { [weak self] in self?.onDurablePosition?($0) }

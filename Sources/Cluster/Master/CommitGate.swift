@@ -7,7 +7,6 @@ import MariaDBConnector
 import NodeConfig
 import NodeCore
 import NodeLogging
-import Replication
 import Telemetry
 
 /// Blocks each commit on the master until a quorum has the transaction on disk, as counted from the slaves' acknowledgements.
@@ -121,7 +120,8 @@ import Telemetry
                 + "Kill this node, run .promote on another one, and restart this one: it rolls back the writes that were never acknowledged."
         }
         guard let startupBinlogEnd, onStartupLogReplicated != nil, quorumTracker.watermark < startupBinlogEnd else { return nil }
-        return "This master serves once \(requiredCopies) nodes hold what it has (\(startupBinlogEnd)); they are known to hold \(quorumTracker.watermark)."
+        return
+            "This master serves once \(requiredCopies) nodes hold what it has (\(startupBinlogEnd)); they are known to hold \(quorumTracker.watermark)."
     }
 
     private func enableSemiSync(after position: Position, done: @escaping @LoopActor (String?) -> Void) {
@@ -220,7 +220,9 @@ import Telemetry
     // MARK: Counting
 
     package func recordLocallyDurable(_ position: Position) {
-        if mustGateCommits, localDurablePosition < position, pendingCommitTimes.count < Self.pendingCommitTimesMax { pendingCommitTimes.append((position, EventLoop.nowNanoseconds())) }
+        if mustGateCommits, localDurablePosition < position, pendingCommitTimes.count < Self.pendingCommitTimesMax {
+            pendingCommitTimes.append((position, EventLoop.nowNanoseconds()))
+        }
         if quorumTracker.masterSynced(to: position) { watermarkMoved() }
     }
 
@@ -264,7 +266,8 @@ import Telemetry
         if !isQuorumLossLogged, isQuorumLost {
             isQuorumLossLogged = true
             context.log.logAndAudit(
-                "too few nodes are within reach: writes are refused", ["needed": "\(requiredCopies)", "reachable": "\(reachable.count + 1)"], as: .error)
+                "too few nodes are within reach: writes are refused", ["needed": "\(requiredCopies)", "reachable": "\(reachable.count + 1)"],
+                as: .error)
         }
     }
 

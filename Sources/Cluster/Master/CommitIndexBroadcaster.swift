@@ -1,6 +1,5 @@
 package import ClusterModel
 package import EventLoop
-import NodeCore
 import Replication
 
 /// Schedules the broadcast of the commit position to the slaves: at the end of the loop turn, or after a short batching delay under heavy

@@ -3,7 +3,6 @@ import Consensus
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
-import NodeConfig
 import NodeCore
 import NodeLogging
 import PeerProtocol
@@ -54,7 +53,9 @@ import PeerTransport
     /// Starts tracking when a witness joins a serving master. Earlier commits may not have waited for any node, so they must first reach
     /// the whole in-sync set.
     private func beginWhenCommitsWait() {
-        guard let witness = configuration.witness, master.statementRole == .master, master.commitGate.isGatingCommits, !isReadingPosition else { return }
+        guard let witness = configuration.witness, master.statementRole == .master, master.commitGate.isGatingCommits, !isReadingPosition else {
+            return
+        }
         // A witness that has not stored the member list could not vote.
         guard master.membershipDriver.nodesWithCurrentList.contains(witness) else { return }
         isReadingPosition = true
@@ -86,7 +87,9 @@ import PeerTransport
     /// Updates the in-sync set. Called at each heartbeat and whenever more of the leader's log is durable.
     func updateInSyncSet() {
         guard inSyncSet != nil else { return beginWhenCommitsWait() }
-        perform(inSyncSet?.proposeMembers(responsiveNodes(), quorum: master.commitGate.quorumTracker, listHolders: master.membershipDriver.nodesWithCurrentList) ?? [])
+        perform(
+            inSyncSet?.proposeMembers(
+                responsiveNodes(), quorum: master.commitGate.quorumTracker, listHolders: master.membershipDriver.nodesWithCurrentList) ?? [])
         // Resend the request, in case it was not answered.
         sendRecordToWitness()
     }

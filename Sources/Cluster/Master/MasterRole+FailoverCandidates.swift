@@ -1,6 +1,5 @@
 package import ClusterModel
 package import Consensus
-import EventLoop
 import NodeCore
 import Replication
 
@@ -38,9 +37,12 @@ extension MasterRole {
             return found
         }
         let stuck = able.first { $0.applyFailureReason != nil }
-        let best = able.filter { $0.applyFailureReason == nil }.max { ($0.lastAck.received, $0.lastAck.applied) < ($1.lastAck.received, $1.lastAck.applied) }
+        let best = able.filter { $0.applyFailureReason == nil }.max {
+            ($0.lastAck.received, $0.lastAck.applied) < ($1.lastAck.received, $1.lastAck.applied)
+        }
         guard let best = best?.member.flatMap({ membershipDriver.configuration.member($0.id) }) else {
-            let why = stuck.flatMap { slave in slave.applyFailureReason.map { "; node \(slave.member?.id ?? context.id) is apply-failed: \($0)" } } ?? ""
+            let why =
+                stuck.flatMap { slave in slave.applyFailureReason.map { "; node \(slave.member?.id ?? context.id) is apply-failed: \($0)" } } ?? ""
             throw ReplyError(.notReady, "no slave could be master now: none votes, is streaming and can apply\(why)")
         }
         return best

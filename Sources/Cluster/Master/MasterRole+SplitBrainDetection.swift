@@ -3,7 +3,6 @@ import Consensus
 import DataDirectory
 import EventLoop
 import NodeCore
-import NodeLogging
 import PeerProtocol
 import PeerTransport
 

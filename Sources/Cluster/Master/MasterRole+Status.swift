@@ -13,7 +13,8 @@ extension MasterRole {
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
-            id: context.id, role: .master, address: context.advertisedAddress, state: takeover?.state ?? (delegate.notReady == nil ? .serving : .starting),
+            id: context.id, role: .master, address: context.advertisedAddress,
+            state: takeover?.state ?? (delegate.notReady == nil ? .serving : .starting),
             received: advertisedPosition, applied: context.appliedPosition.value, lagMs: 0, lastSeenMs: 0)
         let connected = slaves.compactMap { $0.status(master: advertisedPosition, lag: &lagTracker) }
         let now = EventLoop.nowMs()
@@ -27,14 +28,17 @@ extension MasterRole {
 
     /// The newest protocol version that every member is known to speak. A member that is not connected may run any release.
     package var clusterVersion: ProtocolVersion {
-        let versions = membershipDriver.otherMembers.map { member in slaves.first { $0.member?.id == member.id }?.slaveProtocolVersion ?? .oldestSupported }
+        let versions = membershipDriver.otherMembers.map { member in
+            slaves.first { $0.member?.id == member.id }?.slaveProtocolVersion ?? .oldestSupported
+        }
         return (versions + [.newestSupported]).min() ?? .oldestSupported
     }
 
     package var statusFields: [StatusField] {
         var fields = [
             StatusField("received", advertisedPosition), StatusField("committed", advertisedPosition), StatusField("applied", advertisedPosition),
-            StatusField("replication.acks", acksDescription), StatusField("commits", commitGate.stateDescription), StatusField("in_sync", inSyncTracker.inSyncDescription),
+            StatusField("replication.acks", acksDescription), StatusField("commits", commitGate.stateDescription),
+            StatusField("in_sync", inSyncTracker.inSyncDescription),
             StatusField("slaves.connected", slaves.count { !$0.isWitness }),
         ]
         for slave in nodes() where slave.role == .slave {
@@ -64,7 +68,9 @@ extension MasterRole {
         if let takeover { return takeover.healthMessage }
         if let explanation = commitGate.blockedMessage { return explanation }
         let all = nodes().filter { $0.role == .slave }
-        if commitGate.isQuorumLost { return "This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within reach." }
+        if commitGate.isQuorumLost {
+            return "This master refuses writes: they must be on \(commitGate.requiredCopies) nodes, and too few are within reach."
+        }
         if all.isEmpty { return "This master serves alone: no slave has joined yet, so nothing protects its data." }
         if let witness = nodes().first(where: { $0.role == .witness && $0.state == .away }) {
             return "This master serves, but its witness, node \(witness.id) at \(witness.address), is away: if a slave fails now, writes wait for it."

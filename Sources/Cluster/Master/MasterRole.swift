@@ -215,7 +215,8 @@ import SystemIO
         do {
             let slave = try SenderDriver(self, channel)
             slaves.append(slave)
-            delegate.preAuthLimiter.register(slave, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax) {
+            delegate.preAuthLimiter.register(slave, of: PeerHost(of: channel.descriptor), slotsMax: PreAuthConnectionLimiter.unauthenticatedLinksMax)
+            {
                 [weak slave] _ in
                 slave?.close("it did not authenticate in time")
             }
@@ -312,7 +313,9 @@ import SystemIO
         guard let member = slave.member, context.membership.list.contains(member) else { return }
         // Count the heartbeat response even if the slave is taking a snapshot, because it still confirms this node's leadership.
         if slave.lastAck.lastHeartbeatNumber != before.lastHeartbeatNumber {
-            if let sent = heartbeatSentMs[slave.lastAck.lastHeartbeatNumber] { delegate.elections.recordHeartbeatReply(from: member.id, sentMs: sent) }
+            if let sent = heartbeatSentMs[slave.lastAck.lastHeartbeatNumber] {
+                delegate.elections.recordHeartbeatReply(from: member.id, sentMs: sent)
+            }
             readIndexRounds.completeConfirmedReads()
         }
         if slave.lastAck.memberListStamp != before.memberListStamp {
@@ -324,7 +327,8 @@ import SystemIO
 
     private func checkQuorumReachable() {
         commitGate.checkQuorumLoss(
-            reachable: inSyncTracker.canDropUnreachableNodes ? Set(membershipDriver.configuration.dataVoters) : Set(slaves.filter(\.hasMatchingLog).compactMap { $0.member?.id }))
+            reachable: inSyncTracker.canDropUnreachableNodes
+                ? Set(membershipDriver.configuration.dataVoters) : Set(slaves.filter(\.hasMatchingLog).compactMap { $0.member?.id }))
     }
 
     /// Counts the acknowledgement of a slave whose log is known to be a prefix of this master's.
@@ -345,7 +349,9 @@ import SystemIO
     package var writeRefusal: ReplyError? { commitGate.quorumLossError }
 
     var currentHeartbeat: Frame.Heartbeat {
-        Frame.Heartbeat(position: advertisedPosition, committed: commitGate.commitLimit, number: readIndexRounds.currentRound, clockMs: WallClock.unixTimeMs(), nodes: nodes())
+        Frame.Heartbeat(
+            position: advertisedPosition, committed: commitGate.commitLimit, number: readIndexRounds.currentRound, clockMs: WallClock.unixTimeMs(),
+            nodes: nodes())
     }
 
     // MARK: Positions

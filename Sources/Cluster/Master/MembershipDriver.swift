@@ -64,7 +64,8 @@ package import SystemIO
         lastWaiterNumber += 1
         let number = lastWaiterNumber
         commitWaiters[number] = done
-        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in self?.commitWaiters.removeValue(forKey: number)?(false)
+        context.loop.after(milliseconds: context.settings.replication.ackTimeoutMs) { [weak self] in
+            self?.commitWaiters.removeValue(forKey: number)?(false)
         }
         notifyIfListCommitted()
     }
@@ -87,7 +88,8 @@ package import SystemIO
     // MARK: Changing
 
     private var currentFacts: MemberChanges.ClusterView {
-        MemberChanges.ClusterView(rules: context.electionRules, quorum: commitGate.quorumTracker, logEnd: commitGate.localDurablePosition, present: connectedNodes())
+        MemberChanges.ClusterView(
+            rules: context.electionRules, quorum: commitGate.quorumTracker, logEnd: commitGate.localDurablePosition, present: connectedNodes())
     }
 
     /// Makes a membership change and stores it. If storing fails, the change is not made.
@@ -175,7 +177,9 @@ package import SystemIO
     }
 
     /// The number of nodes that must hold a write in a cluster without a witness.
-    package var requiredCopies: Int { memberChanges?.requiredCopies(context.electionRules) ?? context.electionRules.requiredCopies(max(1, configuration.dataVoters.count)) }
+    package var requiredCopies: Int {
+        memberChanges?.requiredCopies(context.electionRules) ?? context.electionRules.requiredCopies(max(1, configuration.dataVoters.count))
+    }
 
     /// Records that no node can win an election under an earlier member list.
     func markOldListsUnableToElect() {

@@ -1,7 +1,6 @@
 package import ClusterModel
 import Consensus
 package import EventLoop
-import NodeCore
 
 /// Confirms leadership for linearizable reads: a majority must respond to a heartbeat that was sent after the read arrived. Concurrent
 /// reads share one heartbeat.

@@ -41,7 +41,8 @@ package import Replication
         let context = master.context
         machine = SenderMachine(
             context.linkIdentity(over: channel), master: context.id, epoch: master.delegate.elections.epoch, nonce: try Digests.randomBytes(32),
-            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: NodeProfile(layout: context.clusterWideServerSettings))
+            timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(),
+            profile: NodeProfile(layout: context.clusterWideServerSettings))
         channel.highWaterBytes = Self.unsentBytesMax
     }
 
@@ -87,7 +88,9 @@ package import Replication
         }
     }
 
-    private var slaveDescription: String { member.map { "\($0.id)@\($0.address)" } ?? advertisedAddress.map { "unknown@\($0)" } ?? "unknown at \(peerHost)" }
+    private var slaveDescription: String {
+        member.map { "\($0.id)@\($0.address)" } ?? advertisedAddress.map { "unknown@\($0)" } ?? "unknown at \(peerHost)"
+    }
 
     private func admit(_ hello: Frame.Hello) {
         advertisedAddress = hello.address
@@ -130,7 +133,8 @@ package import Replication
     private func reportNeedsSnapshot(at position: Position, _ explanation: String) {
         needsSnapshotReason = explanation
         if let member { master.commitGate.recordResume(by: member.id, at: .start) }
-        master.context.log.error("the slave's position is not in this master's log", ["slave": slaveDescription, "position": "\(position)", "why": explanation])
+        master.context.log.error(
+            "the slave's position is not in this master's log", ["slave": slaveDescription, "position": "\(position)", "why": explanation])
         channel.write { Frame.gone(explanation).encode(into: &$0) }
     }
 
@@ -181,7 +185,9 @@ package import Replication
 
     /// Records the total log bytes that the slave has consumed.
     private func recordConsumedBytes(_ bytes: UInt64) {
-        guard flowControl.recordConsumedBytes(bytes) else { return perform(machine.refuse(LinkRefusal(.badFrame, "the slave acknowledged more bytes than were sent"))) }
+        guard flowControl.recordConsumedBytes(bytes) else {
+            return perform(machine.refuse(LinkRefusal(.badFrame, "the slave acknowledged more bytes than were sent")))
+        }
         if flowControl.resumeSending() { feed?.linkDrained() }
     }
 

@@ -112,7 +112,8 @@ package import ReplicationLog
 
     private func startDedicatedReader() {
         if let journal, context.adminTarget == nil, context.settings.database.mode == .private { return readBinlogFiles(journal) }
-        var reader = BinlogStream.Consumer(take: { [weak self] in self?.sendFromDedicatedReader($0, $1, $2) ?? false }, gone: { [weak self] in self?.onLogUnavailable?($0) })
+        var reader = BinlogStream.Consumer(
+            take: { [weak self] in self?.sendFromDedicatedReader($0, $1, $2) ?? false }, gone: { [weak self] in self?.onLogUnavailable?($0) })
         reader.shouldStopAfter = { [weak self] in self?.canLeaveDedicatedReader($0) ?? true }
         dedicatedReader = BinlogStream(context.replicationLog, after: shippedPosition, serverID: serverID, gathers: false, reader)
     }

@@ -6,7 +6,6 @@ import Digests
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
-import NodeConfig
 import NodeCore
 import NodeLogging
 import PeerTransport
@@ -122,7 +121,9 @@ import SystemIO
 
     private func appendEpochMarker(_ marker: GTID) {
         let seconds = UInt32(truncatingIfNeeded: WallClock.unixTimeMs() / 1000)
-        guard let group = EpochMarker.encodeTransaction(marker, timestamp: seconds, checksum: Digests.crc32) else { return delegate.elections.resign(.stopping) }
+        guard let group = EpochMarker.encodeTransaction(marker, timestamp: seconds, checksum: Digests.crc32) else {
+            return delegate.elections.resign(.stopping)
+        }
         if journal.index.segments.isEmpty {
             do throws(JournalProblem) { journal.add(.format(try BinlogFiles(context.replicationLog.binlogDirectory).newestFormat())) } catch {
                 context.log.error("the database's binlog can't be read, so this node can't take over", ["error": "\(error)"])
@@ -166,7 +167,8 @@ import SystemIO
 
     private func completeTakeover() {
         hasEnded = true
-        context.log.logAndAudit("serving as master", ["epoch": "\(machine.epoch)", "marker": "\(epochMarker)", "took_ms": "\(EventLoop.nowMs() - beganMs)"])
+        context.log.logAndAudit(
+            "serving as master", ["epoch": "\(machine.epoch)", "marker": "\(epochMarker)", "took_ms": "\(EventLoop.nowMs() - beganMs)"])
         replica.close()
         master.takeoverCompleted()
     }

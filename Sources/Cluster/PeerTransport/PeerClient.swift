@@ -1,7 +1,6 @@
 package import ClusterModel
 import Digests
 package import EventLoop
-import NodeConfig
 package import NodeCore
 import NodeLogging
 package import PeerProtocol
@@ -55,7 +54,7 @@ import Replication
 
     private func dial(_ milliseconds: Int) {
         guard let target = NodeAddress(address) else { return disconnectAndFailRequests() }
-        do throws(Digests.NoRandomness) {
+        do throws(Digests.RandomSourceError) {
             channel = try PeerChannel(context, id, at: target, connectMs: milliseconds) { [weak self] in self?.handleChannelEvent($0) }
         } catch {
             disconnectAndFailRequests()

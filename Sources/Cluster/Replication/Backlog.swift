@@ -13,7 +13,8 @@ package struct Backlog: Sendable {
 
     package mutating func takeSample(at index: JournalIndex, applied: Position) {
         defer { lastSampledSegment = index.segments.last }
-        guard let before = lastSampledSegment, let same = index.segment(number: before.number), same.startsAfter == before.startsAfter, before.sizeBytes <= same.sizeBytes,
+        guard let before = lastSampledSegment, let same = index.segment(number: before.number), same.startsAfter == before.startsAfter,
+            before.sizeBytes <= same.sizeBytes,
             sampledRanges.count < Self.sampledRangesMax
         else { return sampledRanges = index.segments.filter { $0.startsAfter < $0.lastPosition } }
         let rest = JournalSegment(number: same.number, after: before.lastPosition, last: same.lastPosition, bytes: same.sizeBytes - before.sizeBytes)
@@ -29,7 +30,8 @@ package struct Backlog: Sendable {
             let span = next.element
             let (first, last) = (max(span.startsAfter, applied), next.offset == sampledRanges.count - 1 ? master : min(span.lastPosition, master))
             guard first < last else { return sum }
-            return sum + Double(span.sizeBytes) * Double(last.sequence - first.sequence) / Double(span.lastPosition.sequence - span.startsAfter.sequence)
+            return sum + Double(span.sizeBytes) * Double(last.sequence - first.sequence)
+                / Double(span.lastPosition.sequence - span.startsAfter.sequence)
         }
         return Int(exactly: sum.rounded(.up))
     }

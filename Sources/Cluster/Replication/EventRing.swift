@@ -36,7 +36,9 @@ package struct EventRing: Sendable {
     }
 
     /// Returns nil if the batch was dropped or does not exist yet.
-    package func batch(_ number: Int) -> Batch? { number >= firstBatchNumber && number < nextBatchNumber ? batches[droppedSlotCount + number - firstBatchNumber] : nil }
+    package func batch(_ number: Int) -> Batch? {
+        number >= firstBatchNumber && number < nextBatchNumber ? batches[droppedSlotCount + number - firstBatchNumber] : nil
+    }
 
     package mutating func dropFirst() {
         guard droppedSlotCount < batches.count else { return }

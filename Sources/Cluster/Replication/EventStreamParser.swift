@@ -49,7 +49,8 @@ struct EventStreamParser: Sendable {
     }
 
     /// Returns false if more input is needed.
-    private mutating func parseNextEvent(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) -> Bool {
+    private mutating func parseNextEvent(_ events: [UInt8], _ scan: inout Scan, _ actions: inout [ReceiverMachine.Action]) throws(LinkRefusal) -> Bool
+    {
         if partialEvent != nil {
             try continueEvent(events, &scan)
             return true

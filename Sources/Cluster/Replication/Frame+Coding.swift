@@ -161,7 +161,8 @@ extension Frame {
     private static func readPayload(_ kind: Kind, _ r: inout ByteReader) -> Frame? {
         switch kind {
         case .challenge:
-            guard let cluster = r.readString(), let master = r.readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let epoch = r.readInteger(UInt64.self),
+            guard let cluster = r.readString(), let master = r.readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)),
+                let epoch = r.readInteger(UInt64.self),
                 let secured = r.readInteger(UInt8.self), let nonce = r.readBytes(max: 64)
             else { return nil }
             return .challenge(Challenge(cluster: cluster, master: master, epoch: Epoch(rawValue: epoch), secured: secured != 0, nonce: nonce))
@@ -194,7 +195,8 @@ extension Frame {
         case .gone: return r.readString(max: 4096).map { .gone($0) }
         case .heartbeat: return heartbeat(&r)
         case .ack:
-            guard let received = r.readPosition(), let applied = r.readPosition(), let state = r.readString(), let heartbeat = r.readInteger(UInt64.self),
+            guard let received = r.readPosition(), let applied = r.readPosition(), let state = r.readString(),
+                let heartbeat = r.readInteger(UInt64.self),
                 let members = r.readString(), let taken = r.readInteger(UInt64.self)
             else { return nil }
             let name = state.prefix { $0 != " " }
@@ -208,7 +210,8 @@ extension Frame {
             return r.readInteger(UInt8.self).flatMap(SnapshotKind.init(rawValue:)).map { .snapshotWanted($0) }
         case .snapshotQueued: return r.readInteger(UInt32.self).map { .snapshotQueued(ahead: $0) }
         case .snapshotDone:
-            guard let bytes = r.readInteger(UInt64.self), let digest = r.readBytes(max: 16), digest.count == 16, let position = r.readPosition() else {
+            guard let bytes = r.readInteger(UInt64.self), let digest = r.readBytes(max: 16), digest.count == 16, let position = r.readPosition()
+            else {
                 return nil
             }
             return .snapshotDone(SnapshotDone(bytes: bytes, digest: digest, position: position))
@@ -216,7 +219,8 @@ extension Frame {
     }
 
     private static func heartbeat(_ r: inout ByteReader) -> Frame? {
-        guard let position = r.readPosition(), let committed = r.readCommitLimit(), let number = r.readInteger(UInt64.self), let clock = r.readInteger(UInt64.self),
+        guard let position = r.readPosition(), let committed = r.readCommitLimit(), let number = r.readInteger(UInt64.self),
+            let clock = r.readInteger(UInt64.self),
             let count = r.readInteger(UInt32.self),
             count <= heartbeatNodesMax
         else { return nil }
@@ -273,7 +277,8 @@ extension ByteReader {
     fileprivate mutating func readNodeStatus() -> NodeStatus? {
         guard let id = readInteger(UInt32.self).flatMap(NodeID.init(rawValue:)), let role = readString().flatMap(NodeKind.init(rawValue:)),
             let address = readString(),
-            let state = readString(), let received = readPosition(), let applied = readPosition(), let lag = readInteger(Int64.self), let seen = readInteger(Int64.self)
+            let state = readString(), let received = readPosition(), let applied = readPosition(), let lag = readInteger(Int64.self),
+            let seen = readInteger(Int64.self)
         else { return nil }
         return NodeStatus(
             id: id, role: role, address: address, state: MemberState(name: state), received: received, applied: applied,

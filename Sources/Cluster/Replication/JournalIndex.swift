@@ -54,7 +54,8 @@ package struct JournalIndex: Equatable, Sendable {
     package func segment(number: UInt32) -> JournalSegment? { segments.first { $0.number == number } }
 
     package mutating func appendSegment(_ segment: JournalSegment) {
-        precondition(segments.last.map { $0.number + 1 == segment.number && $0.lastPosition == segment.startsAfter } ?? true, "segments are contiguous")
+        precondition(
+            segments.last.map { $0.number + 1 == segment.number && $0.lastPosition == segment.startsAfter } ?? true, "segments are contiguous")
         segments.append(segment)
     }
 

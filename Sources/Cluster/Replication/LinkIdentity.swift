@@ -48,7 +48,9 @@ package struct LinkIdentity: Sendable {
 
     private func handshakeTranscript(_ side: String, _ challenge: Frame.Challenge, _ hello: Frame.Hello, id: UInt32) -> [UInt8] {
         var writer = ByteWriter()
-        for text in ["ddbnode \(proofDomain) 1", side, challenge.clusterName, hello.clusterName, hello.uuid, hello.address] { writer.writeString(text) }
+        for text in ["ddbnode \(proofDomain) 1", side, challenge.clusterName, hello.clusterName, hello.uuid, hello.address] {
+            writer.writeString(text)
+        }
         writer.writeInteger(challenge.master.rawValue)
         writer.writeInteger(challenge.epoch.rawValue)
         writer.writeInteger(id)

@@ -23,7 +23,9 @@ extension Frame.Hello {
     private static let nonceRandomBytes = 32
 
     /// Appends the supported versions to the random bytes. Protocol version 1 treats all of it as the nonce, so its proof covers the versions too.
-    package static func nonce(_ random: [UInt8]) -> [UInt8] { random + [ProtocolVersion.newestSupported.number, ProtocolVersion.oldestSupported.number] }
+    package static func nonce(_ random: [UInt8]) -> [UInt8] {
+        random + [ProtocolVersion.newestSupported.number, ProtocolVersion.oldestSupported.number]
+    }
 
     package var supportedVersions: (oldest: ProtocolVersion, newest: ProtocolVersion) {
         guard nonce.count >= Self.nonceRandomBytes + 2 else { return (.initial, .initial) }
@@ -74,7 +76,9 @@ package struct NodeProfile: Equatable, Sendable {
     /// Returns the reason that a master with this profile must refuse the slave, or nil if the `sharedSettings` known to both agree.
     func refusal(of slave: NodeProfile) -> LinkRefusal? {
         let differences = sharedSettings.sorted { $0.key < $1.key }.compactMap { name, value in
-            slave.sharedSettings[name].flatMap { $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master" }
+            slave.sharedSettings[name].flatMap {
+                $0 == value ? nil : "\(name) is \($0.prefix(200)) on the slave and \(value.prefix(200)) on the master"
+            }
         }
         guard !differences.isEmpty else { return nil }
         let advice = "give the slave's server the master's settings, and empty its data directory if its files were created with others"

@@ -167,13 +167,15 @@ package struct RPCClientMachine: Sendable {
             hello.proof = identity.slaveProof(challenge, hello)
             if let expectedServerUUID, let uuid = challenge.uuid, uuid != expectedServerUUID {
                 // Send the authenticated hello anyway: the peer may be about to bootstrap a second cluster, and must learn that one exists.
-                let refusal = LinkRefusal(.idTaken, "another data directory claims to be node \(expectedServerID): its uuid is \(uuid), not \(expectedServerUUID)")
+                let refusal = LinkRefusal(
+                    .idTaken, "another data directory claims to be node \(expectedServerID): its uuid is \(uuid), not \(expectedServerUUID)")
                 return [.send(.hello(hello))] + refuse(refusal)
             }
             state = .greeted(challenge, hello)
             return [.send(.hello(hello))]
         case (.greeted(let challenge, let hello), .welcome(let welcome)):
-            guard welcome.id == expectedServerID, identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof) else {
+            guard welcome.id == expectedServerID, identity.constantTimeEquals(identity.masterProof(challenge, hello, id: welcome.id), welcome.proof)
+            else {
                 return refuse(LinkRefusal(.badProof, "the peer does not hold this cluster's secret"))
             }
             state = .ready

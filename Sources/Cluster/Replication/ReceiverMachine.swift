@@ -112,7 +112,8 @@ package struct ReceiverMachine: Sendable {
         guard challenge.clusterName == identity.clusterName else {
             return refuse(
                 LinkRefusal(
-                    .otherCluster, "the master belongs to cluster \"\(challenge.clusterName)\", not to \"\(identity.clusterName)\"; check cluster.name"))
+                    .otherCluster,
+                    "the master belongs to cluster \"\(challenge.clusterName)\", not to \"\(identity.clusterName)\"; check cluster.name"))
         }
         guard challenge.requiresSecret == (identity.computeProof != nil) else {
             let explanation =

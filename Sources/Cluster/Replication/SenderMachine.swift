@@ -90,7 +90,8 @@ package struct SenderMachine: Sendable {
     private mutating func receiveHello(_ hello: Frame.Hello) -> [Action] {
         guard hello.clusterName == identity.clusterName else {
             return refuse(
-                LinkRefusal(.otherCluster, "this node belongs to cluster \"\(identity.clusterName)\", not to \"\(hello.clusterName)\"; check cluster.name"))
+                LinkRefusal(
+                    .otherCluster, "this node belongs to cluster \"\(identity.clusterName)\", not to \"\(hello.clusterName)\"; check cluster.name"))
         }
         guard hello.proof.isEmpty == (identity.computeProof == nil) else {
             let explanation =
@@ -103,7 +104,8 @@ package struct SenderMachine: Sendable {
             return refuse(LinkRefusal(.badProof, "the joining node's cluster secret does not match this cluster's"))
         }
         guard hello.supportedVersions.oldest <= .newestSupported else {
-            let explanation = "the joining node needs protocol version \(hello.supportedVersions.oldest.number) or later, and the master speaks up to "
+            let explanation =
+                "the joining node needs protocol version \(hello.supportedVersions.oldest.number) or later, and the master speaks up to "
             return refuse(LinkRefusal(.incompatible, explanation + "\(ProtocolVersion.newestSupported.number); upgrade one release at a time"))
         }
         slaveVersion = hello.supportedVersions.newest

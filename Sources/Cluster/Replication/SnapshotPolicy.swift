@@ -39,11 +39,14 @@ package struct SnapshotPolicy: Sendable {
             guard !gone.contains("which is not in the master's binlog") else { return .needsOperator(gone) }
             // A snapshot would discard any transactions that the slave has beyond the master's position. Only an operator may decide that.
             guard max(facts.appliedPosition, facts.journalEnd) < facts.masterPosition else {
-                return .needsOperator("this slave is at \(max(facts.appliedPosition, facts.journalEnd)) and its master only at \(facts.masterPosition)")
+                return .needsOperator(
+                    "this slave is at \(max(facts.appliedPosition, facts.journalEnd)) and its master only at \(facts.masterPosition)")
             }
             return .snapshot("the master's binlog does not hold what comes after \(facts.journalEnd): \(gone)")
         }
-        guard facts.journalEnd == .start, facts.appliedPosition == .start, facts.masterPosition.sequence > UInt64(replayTransactionsMax) else { return .replay }
+        guard facts.journalEnd == .start, facts.appliedPosition == .start, facts.masterPosition.sequence > UInt64(replayTransactionsMax) else {
+            return .replay
+        }
         return .snapshot("the master is \(facts.masterPosition.sequence) transactions ahead of this empty slave")
     }
 }

@@ -2,10 +2,8 @@ import ClusterModel
 import EventLoop
 import LocalDatabase
 import MariaDBConnector
-import NodeCore
 import NodeLogging
 import Replication
-import StatementGate
 
 /// Configures, starts and monitors the slave's database as a replica of the local binlog server.
 @LoopActor final class Applier {
@@ -146,7 +144,9 @@ import StatementGate
         if state != .failed(trouble) {
             let event = trouble.isPermanent ? "the database can't apply what its master could" : "replica threads stopped; restarting them"
             log.error(event, ["after": "\(trouble.lastApplied)", "error_number": "\(trouble.errorNumber)", "error": trouble.explanation])
-            if trouble.isPermanent { AuditLog.shared.addEvent(event, [("after", "\(trouble.lastApplied)"), ("error_number", "\(trouble.errorNumber)")]) }
+            if trouble.isPermanent {
+                AuditLog.shared.addEvent(event, [("after", "\(trouble.lastApplied)"), ("error_number", "\(trouble.errorNumber)")])
+            }
         }
         state = .failed(trouble)
         // Retry, because lock waits and full disks are transient. START SLAVE has no effect on running threads.

@@ -1,6 +1,5 @@
 import BinlogFormat
 package import ClusterModel
-import Consensus
 import DataDirectory
 import Digests
 package import EventLoop
@@ -126,15 +125,19 @@ import SystemIO
             guard let self, self.phase == .begun, !self.isJoined else { return }
             self.context.log.warning("no answer yet from the master", ["master": "\(leaderAddress)"])
         }
-        dialer = Dialer(context.loop, for: self, host: leaderAddress.host, port: leaderAddress.port, timeoutMs: Self.connectTimeoutMs) { this, result in
+        dialer = Dialer(context.loop, for: self, host: leaderAddress.host, port: leaderAddress.port, timeoutMs: Self.connectTimeoutMs) {
+            this, result in
             this.dialer = nil
-            do { try this.connected(try result.get(), at: leaderAddress) } catch { this.dropAndReconnect("cannot reach the master at \(leaderAddress): \(error)") }
+            do { try this.connected(try result.get(), at: leaderAddress) } catch {
+                this.dropAndReconnect("cannot reach the master at \(leaderAddress): \(error)")
+            }
         }
     }
 
     private func connected(_ descriptor: Int32, at address: NodeAddress) throws {
         machine = ReceiverMachine(
-            context.linkIdentity(to: address.description), hello: try context.makeHelloFrame(), members: context.membership.memberUUIDs, checksum: Digests.crc32,
+            context.linkIdentity(to: address.description), hello: try context.makeHelloFrame(), members: context.membership.memberUUIDs,
+            checksum: Digests.crc32,
             timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(), profile: delegate.nodeProfile)
         frameReader = FrameReader()
         (isLogStreamPaused, consumedLogBytes) = (false, 0)
@@ -269,7 +272,9 @@ import SystemIO
         switch refusal.reason {
         case .notMaster:
             dropAndReconnect(refusal.explanation)
-            if let master = NodeAddress(refusal.masterAddress), master != leaderAddress, master.description != context.advertisedAddress { follow(master) }
+            if let master = NodeAddress(refusal.masterAddress), master != leaderAddress, master.description != context.advertisedAddress {
+                follow(master)
+            }
         case .silent, .shuttingDown, .notYet, .laterEpoch: dropAndReconnect(refusal.explanation)
         case .otherCluster, .badProof, .secretMissing, .idTaken, .badFrame, .badStream, .noSnapshot, .snapshotFailed, .removed, .incompatible:
             if refusal.reason == .incompatible { hasIncompatibleSettings = true }
@@ -291,7 +296,8 @@ import SystemIO
     private func handleJoinReply(_ id: NodeID, _ master: NodeID, _ epoch: Epoch) {
         guard epoch >= delegate.elections.epoch, epoch <= WriterID.epochMax else {
             return perform(
-                machine?.refuse(LinkRefusal(.laterEpoch, "node \(master) leads epoch \(epoch), and epoch \(delegate.elections.epoch) has begun")) ?? [])
+                machine?.refuse(LinkRefusal(.laterEpoch, "node \(master) leads epoch \(epoch), and epoch \(delegate.elections.epoch) has begun"))
+                    ?? [])
         }
         guard context.directory.state.id != id else { return completeAdmission(master, epoch) }
         do throws(SystemError) { try context.directory.store(id: id) } catch {

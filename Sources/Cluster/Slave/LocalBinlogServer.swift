@@ -149,7 +149,8 @@ package import ReplicationLog
         session = ReplicaSession(
             serverVersion: "10.11.0-MariaDB-ddbnode", connectionID: connectionID, salt: salt, masterServerID: RelaySession.masterServerID
         ) { user, salt, response in
-            Digests.constantTimeEquals(user, Array(login.user.utf8)) && Digests.verifiesNativePassword(Array(login.password.utf8), salt: salt, response: response)
+            Digests.constantTimeEquals(user, Array(login.user.utf8))
+                && Digests.verifiesNativePassword(Array(login.password.utf8), salt: salt, response: response)
         }
     }
 

@@ -41,8 +41,11 @@ import ReplicationLog
                     "found": damageDescription ?? "nothing wrong with the files that are there",
                 ])
         }
-        guard case .receiving = slave.link.state, slave.link.hasHeartbeatOnLink, let heartbeat = slave.link.lastHeartbeat, !isLoweringAcknowledged else { return }
-        if tailRecovery.hasRecovered(leaderEnd: heartbeat.position, epoch: slave.link.epoch, durable: journal.durablePosition) { lowerAcknowledgedPosition() }
+        guard case .receiving = slave.link.state, slave.link.hasHeartbeatOnLink, let heartbeat = slave.link.lastHeartbeat, !isLoweringAcknowledged
+        else { return }
+        if tailRecovery.hasRecovered(leaderEnd: heartbeat.position, epoch: slave.link.epoch, durable: journal.durablePosition) {
+            lowerAcknowledgedPosition()
+        }
     }
 
     /// Lowers the stored acknowledged position to the journal's end. The leader has nothing later, so the lost part is not in the cluster's log.
@@ -96,7 +99,8 @@ import ReplicationLog
     package var healthMessage: String? {
         guard lacksAcknowledgedData else { return nil }
         let lost = damageDescription.map { "the journal is damaged: \($0)." } ?? "the end of its journal, or of its database's binlog, is gone."
-        let beyond = journal.acknowledgedLimit == .unknown ? "how far it acknowledged is not known" : "it acknowledged up to \(acknowledgedDescription)"
+        let beyond =
+            journal.acknowledgedLimit == .unknown ? "how far it acknowledged is not known" : "it acknowledged up to \(acknowledgedDescription)"
         let repair =
             if case .receiving = slave.link.state { "It fetches what is missing from its master." } else {
                 "What is missing comes from another node that has it, once that leads. If there is none, .promote force on the most up-to-date node"

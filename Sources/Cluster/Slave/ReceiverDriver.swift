@@ -142,7 +142,8 @@ import Telemetry
         link.startAcceptingEvents(isSound: journalWriteError == nil)
         // With a full disk the slave reconnects five times a second, so log only while the journal is writable.
         if journalWriteError == nil {
-            context.log.logAndAudit("receiving from the master", ["master": "\(link.leaderAddress?.description ?? "-")", "after": "\(journal.writtenPosition)"])
+            context.log.logAndAudit(
+                "receiving from the master", ["master": "\(link.leaderAddress?.description ?? "-")", "after": "\(journal.writtenPosition)"])
         }
         slave.replica.startDatabaseIfAllowed()
         link.reportProgress()
@@ -153,7 +154,8 @@ import Telemetry
         link.state = .gone(why)
         // This former master's database is waiting to learn whether its last writes survived. The new master cannot tell, so rebuild.
         if slave.replica.isAwaitingInDoubtOutcome { slave.rebuildDivergedDatabase(why) }
-        context.log.warning("the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.writtenPosition)", "why": why])
+        context.log.warning(
+            "the master can't send what comes next: this slave needs a snapshot", ["position": "\(journal.writtenPosition)", "why": why])
         link.reportProgress()
         slave.considerSnapshot()
     }

@@ -79,7 +79,9 @@ import SystemIO
 
     package var databaseStartFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
-    package var cannotApplyReason: String? { applyFailure?.description ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" } }
+    package var cannotApplyReason: String? {
+        applyFailure?.description ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
+    }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
     package var skipsRowErrors: Bool { applier.memoryErrorSkipper.isSkippingErrors }
@@ -114,7 +116,8 @@ import SystemIO
 
     private func startDatabase(rollsBack: Bool) {
         hasStartedDatabase = true
-        context.database.server?.start(DatabaseServer.StartParameters(role: .slave, serverID: WriterID.nonMasterServerID(context.id), rollsBack: rollsBack))
+        context.database.server?.start(
+            DatabaseServer.StartParameters(role: .slave, serverID: WriterID.nonMasterServerID(context.id), rollsBack: rollsBack))
     }
 
     /// Whether the database has not been started yet, because the outcome of its last writes as master is unknown.
@@ -204,7 +207,8 @@ import SystemIO
         if commitLimit != .all { updateCommitLimit(.upTo(applied)) }
         let reaches = !parts && (journal.index.startsAfter ?? journal.writtenPosition) <= applied && applied <= journal.writtenPosition
         if reaches || (journal.index.segments.isEmpty && journal.writtenPosition == applied) { return startApplying(repaired, done) }
-        context.log.notice("the journal is being reset to the database's position", ["journal": "\(journal.writtenPosition)", "database": "\(applied)"])
+        context.log.notice(
+            "the journal is being reset to the database's position", ["journal": "\(journal.writtenPosition)", "database": "\(applied)"])
         // Flush the database first, because after the reset the journal cannot replay what a crash would lose.
         context.database.binlog.flush { [weak self] result in
             if case .failure(let error) = result { return done("the database could not be flushed: \(error)") }
@@ -248,7 +252,8 @@ import SystemIO
     }
 
     private func startApplying(_ repaired: Position?, _ done: @escaping @LoopActor (String?) -> Void) {
-        applier.start(port: binlogServer.port, login: binlogServer.login, repaired: repaired, doubtfulAfter: context.directory.state.inDoubtDDLAfter) {
+        applier.start(port: binlogServer.port, login: binlogServer.login, repaired: repaired, doubtfulAfter: context.directory.state.inDoubtDDLAfter)
+        {
             [weak self] problem in
             guard let self, !self.isClosed else { return }
             if let problem { return done(problem) }
@@ -271,7 +276,9 @@ import SystemIO
 
     var highestApplicablePosition: Position { applyLimit.lastApplicablePosition(written: journal.writtenPosition, durable: journal.durablePosition) }
 
-    package func updateCommitLimit(_ new: CommitLimit) { if applyLimit.raiseCommitLimit(new, applied: context.appliedPosition.value) { applyLimitMoved() } }
+    package func updateCommitLimit(_ new: CommitLimit) {
+        if applyLimit.raiseCommitLimit(new, applied: context.appliedPosition.value) { applyLimitMoved() }
+    }
 
     /// Called when the link to the master has ended and everything it sent is written.
     package func linkEnded() {

@@ -1,10 +1,8 @@
 package import AdminAPI
 package import ClusterModel
-import Consensus
 import DataDirectory
 package import EventLoop
 import LocalDatabase
-import NodeConfig
 import NodeCore
 import NodeLogging
 package import Replication

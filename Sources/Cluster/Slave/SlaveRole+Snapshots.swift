@@ -20,7 +20,9 @@ extension SlaveRole: SnapshotJoiner {
 
     package var isTakingSnapshot: Bool { snapshot.isInProgress }
     /// Whether this node, if elected, could only ship its log and not serve clients.
-    package var cannotServe: Bool { replica.cannotApplyReason != nil || isTakingSnapshot || context.probe.healthProblem != nil || link.hasIncompatibleSettings }
+    package var cannotServe: Bool {
+        replica.cannotApplyReason != nil || isTakingSnapshot || context.probe.healthProblem != nil || link.hasIncompatibleSettings
+    }
     func suspendLink() { receiver.suspendReceiving() }
     func resumeLink() { receiver.resumeReceiving() }
 

@@ -1,5 +1,4 @@
 package import AdminAPI
-import BinlogFormat
 package import ClusterModel
 import Consensus
 import DataDirectory
@@ -150,7 +149,8 @@ import Telemetry
 
     package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: journal.durablePosition, applied: context.appliedPosition.value, state: state, cause: truncatedApplyFailure, heartbeat: link.lastHeartbeatNumber,
+            received: journal.durablePosition, applied: context.appliedPosition.value, state: state, cause: truncatedApplyFailure,
+            heartbeat: link.lastHeartbeatNumber,
             members: "\(context.membership.configuration.stamp)")
     }
 
@@ -230,7 +230,8 @@ import Telemetry
         guard isDatabaseUp else { return rebuilder.databaseFailureMessage == nil ? .databaseDown : .databaseFailed }
         if let trouble = context.probe.healthProblem { return trouble.memberState }
         guard case .receiving = link.state else { return link.state.memberState }
-        let behind = context.appliedPosition.value < replica.highestApplicablePosition || journal.writtenPosition < (link.lastHeartbeat?.position ?? .start)
+        let behind =
+            context.appliedPosition.value < replica.highestApplicablePosition || journal.writtenPosition < (link.lastHeartbeat?.position ?? .start)
         return behind ? .catchingUp : .streaming
     }
 
@@ -238,7 +239,8 @@ import Telemetry
         let all = link.lastHeartbeat?.nodes ?? []
         let told = all.first { $0.id == context.id }
         let own = NodeStatus(
-            id: context.id, role: .slave, address: context.advertisedAddress, state: state, received: journal.durablePosition, applied: context.appliedPosition.value,
+            id: context.id, role: .slave, address: context.advertisedAddress, state: state, received: journal.durablePosition,
+            applied: context.appliedPosition.value,
             lagMs: told?.lagMs, lastSeenMs: 0)
         return all.heard(
             msAgo: link.lastHeartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.hasHeartbeatOnLink, own: own)
@@ -246,7 +248,8 @@ import Telemetry
 
     package var statusFields: [StatusField] {
         var fields = [
-            StatusField("received", journal.durablePosition), StatusField("committed", committed), StatusField("applied", context.appliedPosition.value),
+            StatusField("received", journal.durablePosition), StatusField("committed", committed),
+            StatusField("applied", context.appliedPosition.value),
             StatusField("link", linkDescription), StatusField("link.received_bytes", link.receivedBytes), StatusField("applier", applierDescription),
             StatusField("journal.files", journal.index.segments.count), StatusField("journal.bytes", journal.index.totalBytes),
         ]
@@ -287,7 +290,9 @@ import Telemetry
     }
 
     package var health: Health {
-        guard let lost = logLossMonitor.healthMessage else { return replicationProblem.map { .problem($0) } ?? .healthy("this slave has what its master has.") }
+        guard let lost = logLossMonitor.healthMessage else {
+            return replicationProblem.map { .problem($0) } ?? .healthy("this slave has what its master has.")
+        }
         if case .receiving = link.state, snapshot.progressDescription == nil, replica.applyFailure == nil { return .problem(lost) }
         return .problem([lost, replicationProblem].compactMap { $0 }.joined(separator: " "))
     }

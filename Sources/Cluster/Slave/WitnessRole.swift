@@ -3,8 +3,6 @@ package import ClusterModel
 package import Consensus
 import DataDirectory
 package import EventLoop
-import MariaDBConnector
-import NodeConfig
 import NodeCore
 import NodeLogging
 package import Replication
@@ -88,14 +86,16 @@ import SystemIO
 
     package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: .start, applied: .start, state: .voting, heartbeat: link.lastHeartbeatNumber, members: "\(context.membership.configuration.stamp)")
+            received: .start, applied: .start, state: .voting, heartbeat: link.lastHeartbeatNumber,
+            members: "\(context.membership.configuration.stamp)")
     }
 
     private var state: MemberState { link.state == .receiving ? .voting : link.state.memberState }
 
     package func nodes() -> [NodeStatus] {
         let own = NodeStatus(
-            id: context.id, role: .witness, address: context.advertisedAddress, state: state, received: .start, applied: .start, lagMs: nil, lastSeenMs: 0)
+            id: context.id, role: .witness, address: context.advertisedAddress, state: state, received: .start, applied: .start, lagMs: nil,
+            lastSeenMs: 0)
         let heartbeat = link.lastHeartbeat
         return (heartbeat?.nodes ?? []).heard(
             msAgo: heartbeat == nil ? 0 : EventLoop.nowMs() - link.lastHeartbeatMs, isMasterHeard: link.hasHeartbeatOnLink, own: own)

@@ -6,7 +6,6 @@ import MariaDBConnector
 import MariaDBServer
 import NodeCore
 import NodeLogging
-import TableChecksums
 
 /// Restores a logical snapshot into a slave's external database, and decides whether the existing contents may be replaced.
 @LoopActor final class LogicalRestore {
@@ -79,7 +78,8 @@ import TableChecksums
             do {
                 let names = try result.get()
                 guard !names.isEmpty, try self.externalFiles().readOrigin() != .cluster else { return done(nil) }
-                let some = names.sorted().prefix(Self.listedDatabasesMax).joined(separator: ", ") + (names.count > Self.listedDatabasesMax ? ", …" : "")
+                let some =
+                    names.sorted().prefix(Self.listedDatabasesMax).joined(separator: ", ") + (names.count > Self.listedDatabasesMax ? ", …" : "")
                 done(
                     """
                     the external database holds databases that are not known to be this cluster's (\(some)), and a snapshot would replace them: \

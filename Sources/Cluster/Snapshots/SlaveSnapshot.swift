@@ -188,7 +188,9 @@ import SystemIO
         let nodes = slave.knownNodes
         // The donor must have reached this node's acknowledged position. If that position is unknown, only the master is a safe donor.
         let (promise, isUnknown) = rebuild != nil || isForced ? (.start, false) : slave.acknowledgedPosition.snapshotPositionMin
-        remainingDonors = SnapshotDonors.byPreference(nodes, own: context.id, floor: max(lowestUsablePosition, promise), sparesMaster: prefersSlaveDonors && !isUnknown)[...]
+        remainingDonors =
+            SnapshotDonors.byPreference(
+                nodes, own: context.id, floor: max(lowestUsablePosition, promise), sparesMaster: prefersSlaveDonors && !isUnknown)[...]
         failureReason = nil
         fetchFromNextDonor()
     }
@@ -275,7 +277,9 @@ import SystemIO
     package func finishPendingRestore(_ done: @escaping @LoopActor (String?) -> Void) {
         if usesLogicalRestore { return finishLogicalRestore(done) }
         do {
-            guard let position = try SnapshotFiles(directory: context.directory.path).pendingPosition(), let gtid = position.gtid else { return done(nil) }
+            guard let position = try SnapshotFiles(directory: context.directory.path).pendingPosition(), let gtid = position.gtid else {
+                return done(nil)
+            }
             state = .replacing(position)
             // Reject a snapshot whose tables are ahead of its reported position, or the transactions in between would be applied twice.
             context.database.readPositions { [weak self] result in

@@ -1,6 +1,5 @@
 package import ClusterModel
 package import EventLoop
-import NodeCore
 package import ReplicationLog
 
 /// The node whose database is copied, as the snapshot server sees it.

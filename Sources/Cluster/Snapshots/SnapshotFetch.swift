@@ -51,7 +51,9 @@ import Replication
     package private(set) var receivedBytes: UInt64 = 0
 
     /// Starts immediately. `over` is called once, unless `stop()` is called first.
-    package init(_ context: NodeContext, from donor: NodeStatus, at address: NodeAddress, floor: Position, over: @escaping @LoopActor (Outcome) -> Void) {
+    package init(
+        _ context: NodeContext, from donor: NodeStatus, at address: NodeAddress, floor: Position, over: @escaping @LoopActor (Outcome) -> Void
+    ) {
         self.context = context
         self.donor = donor
         self.lowestUsablePosition = floor
@@ -62,7 +64,7 @@ import Replication
     }
 
     private func dial() {
-        do throws(Digests.NoRandomness) {
+        do throws(Digests.RandomSourceError) {
             channel = try PeerChannel(context, donor.id, at: address, connectMs: Self.connectTimeoutMs) { [weak self] in self?.handleEvent($0) }
         } catch {
             // Fail asynchronously, because the caller of `init` does not hold this object yet.

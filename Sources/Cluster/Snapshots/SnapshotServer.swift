@@ -1,7 +1,6 @@
 package import AdminAPI
 import ClusterModel
 package import EventLoop
-import MariaDBServer
 import NodeConfig
 package import NodeCore
 package import Replication

@@ -51,7 +51,8 @@ package struct AdminGateway {
     /// - Parameter isUnprivileged: whether a client without privileges could cause this audit entry. Such entries are rate-limited.
     package func audit(_ command: String, by client: ClientIdentity, error: ReplyError?, isUnprivileged: Bool = false) {
         log.logAndAudit(
-            "an operator's command", ["command": command, "by": client.auditName, "answer": error?.messageText ?? "ok"], isUnprivileged: isUnprivileged)
+            "an operator's command", ["command": command, "by": client.auditName, "answer": error?.messageText ?? "ok"],
+            isUnprivileged: isUnprivileged)
     }
 
     private func authorize(_ command: AdminCommand, _ client: ClientIdentity, done: @escaping (ReplyError?) -> Void) {

@@ -1,7 +1,6 @@
 import ClusterModel
 import Digests
 import EventLoop
-import NodeConfig
 import NodeCore
 import PeerProtocol
 import PeerTransport
@@ -14,7 +13,8 @@ import TableChecksums
     /// Returns the response timeout, which exceeds the longest time that the request can take on the peer.
     private static func responseTimeoutMs(_ request: VerifyRequest) -> Int {
         switch request {
-        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows: (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
+        case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows:
+            (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
         case .storeDifferences: connectTimeoutMs
         case .checksum(_, let range): ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
         }
@@ -38,12 +38,14 @@ import TableChecksums
         guard let target = NodeAddress(address) else { throw .nodeLost("its address \(address) can't be read") }
         let greeting = OneShotResult<Void>()
         self.pendingHandshake = greeting
-        do throws(Digests.NoRandomness) {
+        do throws(Digests.RandomSourceError) {
             channel = try PeerChannel(context, id, at: target, connectMs: Self.connectTimeoutMs) { [weak self] in self?.handleChannelEvent($0) }
         } catch {
             throw .nodeLost("\(error)")
         }
-        let timer = context.loop.after(milliseconds: 2 * Self.connectTimeoutMs) { [weak self] in self?.fail("no handshake within \(2 * Self.connectTimeoutMs) ms") }
+        let timer = context.loop.after(milliseconds: 2 * Self.connectTimeoutMs) { [weak self] in
+            self?.fail("no handshake within \(2 * Self.connectTimeoutMs) ms")
+        }
         defer { context.loop.cancel(timer) }
         try await greeting.value()
     }

@@ -67,7 +67,8 @@ import TableChecksums
     /// Sends the known differences to all participants, so that `health` reports them on any node.
     private func publishDifferences() async {
         verifier.storeDifferences(outcome.addingDifferences(to: verifier.knownDifferences, scope))
-        _ = await snapshots.sendToAll(([snapshots.masterID] + snapshots.slaveIDs).filter { $0 != context.id }, .storeDifferences(verifier.knownDifferences))
+        _ = await snapshots.sendToAll(
+            ([snapshots.masterID] + snapshots.slaveIDs).filter { $0 != context.id }, .storeDifferences(verifier.knownDifferences))
     }
 
     private func finish() {
@@ -88,7 +89,9 @@ import TableChecksums
     private func compareAllTables() async {
         do throws(VerifyError) {
             try await snapshots.connect()
-            guard !snapshots.slaveIDs.isEmpty || !snapshots.dropReasonByNode.isEmpty else { throw .failed("the cluster has no other node to compare with") }
+            guard !snapshots.slaveIDs.isEmpty || !snapshots.dropReasonByNode.isEmpty else {
+                throw .failed("the cluster has no other node to compare with")
+            }
             var queue = try await fetchTableNames()
             guard !queue.isEmpty || (scope.database == nil && scope.table == nil) else {
                 throw .failed("no node has the requested database or table")
@@ -122,7 +125,9 @@ import TableChecksums
                     break
                 }
                 all.formUnion(reply.tableNames)
-                guard all.count <= Self.tableCountMax else { throw .failed("there are more than \(Self.tableCountMax) tables; verify one database at a time") }
+                guard all.count <= Self.tableCountMax else {
+                    throw .failed("there are more than \(Self.tableCountMax) tables; verify one database at a time")
+                }
                 after = reply.tableNames.count == SchemaQueries.namesPerPage ? reply.tableNames.last : nil
             } while after != nil
         }

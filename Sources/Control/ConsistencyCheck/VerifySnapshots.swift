@@ -34,7 +34,9 @@ import TableChecksums
 
     /// Connects to every node of the cluster. Throws if the master cannot be reached.
     package func connect() async throws(VerifyError) {
-        guard let first = verifier.delegate.nodes().first(where: { $0.role == .master }) else { throw .failed("this node does not know its master yet") }
+        guard let first = verifier.delegate.nodes().first(where: { $0.role == .master }) else {
+            throw .failed("this node does not know its master yet")
+        }
         masterID = first.id
         let nodes: [(id: NodeID, address: String)]
         do throws(VerifyError) {
@@ -138,7 +140,9 @@ import TableChecksums
                 }
             }
             let reply = try await sendRequest(masterID, .snapshot(atLeast: furthest))
-            guard let told = reply.firstField, let found = Position(list: told == "-" ? "" : told) else { throw .failed("the master sent no position") }
+            guard let told = reply.firstField, let found = Position(list: told == "-" ? "" : told) else {
+                throw .failed("the master sent no position")
+            }
             waiting = []
             for (id, result) in await sendToAll(slaveIDs, .snapshotAt(found.sequence)) {
                 switch result {

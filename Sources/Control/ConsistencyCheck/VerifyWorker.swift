@@ -128,7 +128,8 @@ package import TableChecksums
         switch error.number {
         // These errors indicate concurrent DDL: the table was altered, dropped or locked, or an object that it needs is missing.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .schemaChanged(error.messageText)
-        case 1969: return .failed("a read took longer than \(ChecksumSQL.chunkTimeoutSeconds) s, a whole table \(ChecksumSQL.wholeTableTimeoutSeconds) s")
+        case 1969:
+            return .failed("a read took longer than \(ChecksumSQL.chunkTimeoutSeconds) s, a whole table \(ChecksumSQL.wholeTableTimeoutSeconds) s")
         default: return .failed(ServerMessageRedactor.withoutValues("\(error)"))
         }
     }
@@ -235,7 +236,8 @@ package import TableChecksums
 
     private func readTableSchema(_ name: TableName) async throws(VerifyError) -> TableSchema? {
         let statements = [
-            SchemaQueries.selectTypeAndEngine(name), SchemaQueries.selectColumns(name), SchemaQueries.selectUniqueKeys(name), SchemaQueries.showCreate(name, .table),
+            SchemaQueries.selectTypeAndEngine(name), SchemaQueries.selectColumns(name), SchemaQueries.selectUniqueKeys(name),
+            SchemaQueries.showCreate(name, .table),
         ]
         let found = try await query(statements + (hasSnapshot ? [Self.releaseTableLockSQL] : []))
         guard let head = found[0].rows.first, let kind = head[0].flatMap(TableSchema.Kind.init(rawValue:)) else { return nil }

@@ -14,6 +14,7 @@ package struct ConsoleTLS: Sendable {
 
     func makeTransport(to host: String) throws(TransportError) -> any Transport {
         if let clusterSecret { return try TLSContext.forOutgoingToNodes([ClusterKey(secret: clusterSecret)]).makeTransport() }
-        return try TLSContext.forOutgoingToServer(identity: identity, authorities: caCertificates, host: caCertificates == nil ? nil : host).makeTransport()
+        return try TLSContext.forOutgoingToServer(identity: identity, authorities: caCertificates, host: caCertificates == nil ? nil : host)
+            .makeTransport()
     }
 }

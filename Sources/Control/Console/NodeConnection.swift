@@ -102,7 +102,9 @@ final class NodeConnection {
         transport = new
         try writeToSocket(first)
         while !new.isHandshakeComplete {
-            guard isReadable(within: Int32(Self.connectTimeoutSeconds * 1000)) else { throw Failure("no TLS response in \(Self.connectTimeoutSeconds) s") }
+            guard isReadable(within: Int32(Self.connectTimeoutSeconds * 1000)) else {
+                throw Failure("no TLS response in \(Self.connectTimeoutSeconds) s")
+            }
             _ = try receiveOnce { _ in }
         }
     }

@@ -94,7 +94,9 @@ struct ReplyPrinter {
         guard isHumanReadable else { return }
         let count = rowCount == 0 ? "empty set" : "\(QuantityFormat.pluralized(String(rowCount), "row", "rows")) in set"
         standardOutput.write((["\(count) (\(QuantityFormat.secondsText(elapsed)))"] + warningCountText(pairs)).joined(separator: ", ") + "\n")
-        if table?.hasTruncatedValue == true { standardOutput.write("values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n") }
+        if table?.hasTruncatedValue == true {
+            standardOutput.write("values wider than \(TableRenderer.valueWidthMax) columns are cut; \\G shows them whole\n")
+        }
         standardOutput.write("\n")
     }
 

@@ -27,19 +27,26 @@ struct HTTPExchange {
         guard service.environment.sharedState.encryption.meetsTLSRequirement(connection.channel) else {
             return sendError(.forbidden, "this node accepts only TLS connections (tls.clients is \"require\"): use https")
         }
-        guard !service.environment.sharedState.encryption.isCertificateRevoked(connection.channel.transport) else { return connection.channel.close() }
+        guard !service.environment.sharedState.encryption.isCertificateRevoked(connection.channel.transport) else {
+            return connection.channel.close()
+        }
         let operating = OperatorRequest(environment: service.environment, connection: connection, request: request)
         if let route = AdminRoute(rawValue: request.path) { return ifMethodAllowed(["POST"]) { operating.perform(route) } }
         let looking = ["GET", "HEAD", "OPTIONS"]
         if let probe = Probe(path: request.path) { return ifMethodAllowed(looking) { respond(probe) } }
         switch request.path {
         case "/dashboard.js":
-            ifMethodAllowed(looking) { connection.sendResponse(HTTPResponse(.ok, type: "text/javascript; charset=utf-8", body: PackageResources.dashboard_js)) }
+            ifMethodAllowed(looking) {
+                connection.sendResponse(HTTPResponse(.ok, type: "text/javascript; charset=utf-8", body: PackageResources.dashboard_js))
+            }
         case "/metrics":
             let type = "text/plain; version=0.0.4; charset=utf-8"
             ifMethodAllowed(looking) { respond({ $0.metricsFetcher }, as: { HTTPResponse(.ok, type: type, body: $0.bytes) }) }
         case "/cluster": ifMethodAllowed(looking) { respond({ $0.clusterSummaryFetcher }, as: { HTTPResponse(.ok, $0.json(isForOperator: false)) }) }
-        case "/history": ifMethodAllowed(looking) { operating.authorize { _ in respond({ $0.eventsFetcher }, as: { HTTPResponse(.ok, Monitor.historyJSON($0)) }) } }
+        case "/history":
+            ifMethodAllowed(looking) {
+                operating.authorize { _ in respond({ $0.eventsFetcher }, as: { HTTPResponse(.ok, Monitor.historyJSON($0)) }) }
+            }
         case "/live": ifMethodAllowed(["GET"]) { operating.authorize { operating.streamEvents(acceptor.feed, to: $0) } }
         default: sendError(.notFound, "there is nothing here; try /, /primary, /replica, /health, /cluster, /history or /metrics")
         }
@@ -84,6 +91,7 @@ struct HTTPExchange {
     }
 
     private func dashboardResponse(_ status: HTTPStatus) -> HTTPResponse {
-        HTTPResponse(status, type: "text/html; charset=utf-8", body: PackageResources.dashboard_html).addingHeader("Content-Security-Policy", Self.contentSecurityPolicy)
+        HTTPResponse(status, type: "text/html; charset=utf-8", body: PackageResources.dashboard_html).addingHeader(
+            "Content-Security-Policy", Self.contentSecurityPolicy)
     }
 }

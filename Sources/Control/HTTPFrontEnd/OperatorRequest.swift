@@ -66,7 +66,8 @@ struct OperatorRequest {
 
     private func sendError(_ error: ReplyError) {
         let response = HTTPResponse(error.httpStatus, error: error.codeAndMessage)
-        connection.sendResponse(error.httpStatus == .unauthorized ? response.addingHeader("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response)
+        connection.sendResponse(
+            error.httpStatus == .unauthorized ? response.addingHeader("WWW-Authenticate", #"Basic realm="ddbnode", charset="UTF-8""#) : response)
     }
 
     // MARK: The dashboard's event stream
@@ -92,7 +93,9 @@ struct OperatorRequest {
             client.disconnected()
         }
         let isAdded = loop.makePromise { (isAdded: Bool) in
-            guard isAdded else { return sendError(.unavailable, "\(LiveFeed.dashboardsMax) dashboards are open on this node already; use another node's") }
+            guard isAdded else {
+                return sendError(.unavailable, "\(LiveFeed.dashboardsMax) dashboards are open on this node already; use another node's")
+            }
             connection.beginStreaming(HTTPResponse(.ok, type: "text/event-stream", body: nil).addingHeader("X-Accel-Buffering", "no"))
             relayEvents(mailbox)
         }

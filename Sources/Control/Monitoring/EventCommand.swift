@@ -26,7 +26,9 @@ import Telemetry
     }
 
     func enqueue(_ incident: Incident) {
-        guard queuedIncidents.count <= Self.queuedEventsMax else { return recordFailure(incident, "\(Self.queuedEventsMax) events are already queued") }
+        guard queuedIncidents.count <= Self.queuedEventsMax else {
+            return recordFailure(incident, "\(Self.queuedEventsMax) events are already queued")
+        }
         queuedIncidents.append(incident)
         if queuedIncidents.count == 1 { runNextCommand() }
     }
@@ -50,6 +52,7 @@ import Telemetry
     private func recordFailure(_ incident: Incident, _ why: String) {
         context.counters.eventCommandFailures += 1
         lastFailureAtMs = EventLoop.nowMs()
-        context.log.warning("events.command failed; what it printed is in events.log in the data directory", ["event": incident.eventName, "why": why])
+        context.log.warning(
+            "events.command failed; what it printed is in events.log in the data directory", ["event": incident.eventName, "why": why])
     }
 }

@@ -2,7 +2,6 @@ import ClusterModel
 import Consensus
 package import EventLoop
 import NodeCore
-import NodeLogging
 import PeerProtocol
 import PeerTransport
 import SessionRuntime

@@ -49,13 +49,16 @@ extension Monitor {
     }
 
     private func recordReachabilityChanges() {
-        guard !context.isStopping, let present = monitoredNode.redundancy?.reachableNodes.map(\.id) else { return (unreachableSinceMs, reachableMembers) = ([:], []) }
+        guard !context.isStopping, let present = monitoredNode.redundancy?.reachableNodes.map(\.id) else {
+            return (unreachableSinceMs, reachableMembers) = ([:], [])
+        }
         for id in otherMembers.map(\.id) {
             if present.contains(id) {
                 if reachableMembers.insert(id).inserted { sendFailoverPause(to: id) }
                 guard let awayMs = unreachableSinceMs.removeValue(forKey: id).map({ EventLoop.nowMs() - $0 }) else { continue }
                 context.log.logAndAudit(
-                    "a member is back", ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.dividedBy1000Text) s"])
+                    "a member is back",
+                    ["node": "\(id)", "away_ms": "\(awayMs)", "summary": "node \(id) is back after \(awayMs.dividedBy1000Text) s"])
             } else if reachableMembers.remove(id) != nil {
                 unreachableSinceMs[id] = EventLoop.nowMs()
                 context.log.logAndAudit("a member is away", ["node": "\(id)", "summary": "node \(id) is away: the master cannot reach it"])

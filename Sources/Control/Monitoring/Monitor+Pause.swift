@@ -16,7 +16,8 @@ extension Monitor {
 
     /// Resumes automatic failover on this node if the master has resumed it. Call this every few seconds.
     func reconcileFailoverPause() {
-        guard context.directory.state.failoverPausedFor != nil, let master = otherMembers.first(where: { $0.id == monitoredNode.elections.leader }) else {
+        guard context.directory.state.failoverPausedFor != nil, let master = otherMembers.first(where: { $0.id == monitoredNode.elections.leader })
+        else {
             return pauseMismatchCount = 0
         }
         makePeerClient(to: master).sendRequestAndClose(.monitoring(.report), milliseconds: Self.reportTimeoutMs) { [self] rows in

@@ -3,7 +3,6 @@ import Consensus
 import DataDirectory
 package import EventLoop
 import LocalDatabase
-import MariaDBConnector
 import NodeConfig
 package import NodeCore
 import NodeLogging
@@ -79,13 +78,19 @@ package import Telemetry
     private func collectMetrics() -> NodeMetrics {
         let (settings, pool) = (context.settings, monitoredNode.clients.sharedState.poolUsage)
         var metrics = NodeMetrics()
-        (metrics.clusterName, metrics.nodeReport, metrics.nodeCounters, metrics.startedAtUnixMs) = (settings.cluster.name, monitoredNode.report, context.counters, startedAtUnixMs)
+        (metrics.clusterName, metrics.nodeReport, metrics.nodeCounters, metrics.startedAtUnixMs) = (
+            settings.cluster.name, monitoredNode.report, context.counters, startedAtUnixMs
+        )
         metrics.loopCounters = monitoredNode.clients.meters.map { ($0.name, $0.meter.counters) }
-        if let present = monitoredNode.redundancy?.reachableNodes.map(\.id) { metrics.memberReachability = otherMembers.map { ("\($0.id)", present.contains($0.id)) } }
+        if let present = monitoredNode.redundancy?.reachableNodes.map(\.id) {
+            metrics.memberReachability = otherMembers.map { ("\($0.id)", present.contains($0.id)) }
+        }
         (metrics.appliedSequence, metrics.hasDataDifferences, metrics.databaseCrashCount) = (
             Int(clamping: context.appliedPosition.value.sequence), monitoredNode.hasDataDifferences, context.database.server?.crashCount ?? 0
         )
-        (metrics.clientsMax, metrics.poolUsage) = (settings.limits.connectionsMax, (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax))
+        (metrics.clientsMax, metrics.poolUsage) = (
+            settings.limits.connectionsMax, (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax)
+        )
         metrics.diskUsage = context.probe.diskSpace.map {
             (Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes), $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin))
         }
@@ -125,7 +130,8 @@ package import Telemetry
     }
 
     /// Sends a request to every member, including this node. The responses are sorted by node ID.
-    package func queryAllMembers(_ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (RowsByNode) -> Void) {
+    package func queryAllMembers(_ inquiry: MonitoringRequest, milliseconds: Int? = nil, _ done: @escaping @LoopActor @Sendable (RowsByNode) -> Void)
+    {
         let others = otherMembers
         var answers: RowsByNode = []
         let take: @LoopActor @Sendable (NodeID, [[String?]]?) -> Void = { node, rows in
@@ -133,7 +139,11 @@ package import Telemetry
             answers.append((node, rows))
             if answers.count > others.count { done(answers.sorted { $0.node < $1.node }) }
         }
-        for other in others { makePeerClient(to: other).sendRequestAndClose(.monitoring(inquiry), milliseconds: milliseconds ?? Self.tableTimeoutMs) { take(other.id, $0) } }
+        for other in others {
+            makePeerClient(to: other).sendRequestAndClose(.monitoring(inquiry), milliseconds: milliseconds ?? Self.tableTimeoutMs) {
+                take(other.id, $0)
+            }
+        }
         handleRequest(inquiry, of: "\(context.id)") { [id = context.id] in take(id, $0) }
         context.loop.after(milliseconds: Self.tableTimeoutMs) { [id = context.id] in take(id, nil) }
     }

@@ -44,7 +44,9 @@ package struct ChecksumSQL: Sendable {
 
     /// The FROM clause. It always has an index hint, so that the query fails if a view has replaced the table.
     /// Reading such a view would run its owner's functions with the node's privileges.
-    private var tableWithIndexHint: String { tableName.quotedForSQL + (schema.chunkIndexName.isEmpty ? " USE INDEX ()" : " FORCE INDEX (\(Quoting.identifier(schema.chunkIndexName)))") }
+    private var tableWithIndexHint: String {
+        tableName.quotedForSQL + (schema.chunkIndexName.isEmpty ? " USE INDEX ()" : " FORCE INDEX (\(Quoting.identifier(schema.chunkIndexName)))")
+    }
     private var orderByColumns: String { schema.keyColumns.map { Quoting.identifier($0.name) }.joined(separator: ",") }
     private var keyExpressions: String { schema.keyColumns.map(\.keyExpression).joined(separator: ",") }
     private var rowDigestSQL: String { "MD5(CONCAT_WS('|',\(schema.columns.map(\.checksumExpression).joined(separator: ","))))" }

@@ -28,7 +28,8 @@ package struct RowDifferences: Equatable, Sendable {
     package init() {}
 
     package static func == (a: RowDifferences, b: RowDifferences) -> Bool {
-        a.missingRows == b.missingRows && a.extraRows == b.extraRows && a.changedRows == b.changedRows && a.isSearchIncomplete == b.isSearchIncomplete && a.keylessRowCounts?.here == b.keylessRowCounts?.here
+        a.missingRows == b.missingRows && a.extraRows == b.extraRows && a.changedRows == b.changedRows && a.isSearchIncomplete == b.isSearchIncomplete
+            && a.keylessRowCounts?.here == b.keylessRowCounts?.here
             && a.keylessRowCounts?.reference == b.keylessRowCounts?.reference
     }
 

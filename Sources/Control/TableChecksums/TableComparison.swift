@@ -129,7 +129,9 @@ package struct TableComparison: Sendable {
         let differing = nodes.filter { node in sums[node].map { $0 != wanted } ?? false }
         guard !differing.isEmpty else { return }
         guard isKeyed else {
-            for node in differing { differencesByNode[node, default: RowDifferences()].keylessRowCounts = (sums[node]?.rowCount ?? 0, wanted.rowCount) }
+            for node in differing {
+                differencesByNode[node, default: RowDifferences()].keylessRowCounts = (sums[node]?.rowCount ?? 0, wanted.rowCount)
+            }
             return
         }
         var (fullest, rows) = (referenceNode, wanted.rowCount)
@@ -146,7 +148,8 @@ package struct TableComparison: Sendable {
             state = .checkingHalf(range, nodes)
             return .checksum(range, on: [referenceNode] + nodes)
         case .narrow(let suspect):
-            guard suspect.rows > Self.bisectAboveRows, suspect.nodeWithMostRows == referenceNode || comparedNodes.contains(suspect.nodeWithMostRows) else { return beginListing(suspect) }
+            guard suspect.rows > Self.bisectAboveRows, suspect.nodeWithMostRows == referenceNode || comparedNodes.contains(suspect.nodeWithMostRows)
+            else { return beginListing(suspect) }
             state = .bisecting(suspect)
             return .findBoundary(suspect.range, row: suspect.rows / 2, on: suspect.nodeWithMostRows)
         }

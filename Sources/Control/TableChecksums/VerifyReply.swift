@@ -56,7 +56,9 @@ package struct VerifyReply: Hashable, Sendable {
             rows = [[nil, nil, nil, nil, nil, String(sequence)]]
             return
         }
-        let head = [shape.kind.rawValue, shape.engine, shape.isTransactional ? "1" : "0", shape.chunkIndexName, shape.createStatement, String(sequence)]
+        let head = [
+            shape.kind.rawValue, shape.engine, shape.isTransactional ? "1" : "0", shape.chunkIndexName, shape.createStatement, String(sequence),
+        ]
         rows =
             [head]
             + [("c", shape.columns), ("k", shape.keyColumns)].flatMap { mark, columns in
@@ -74,7 +76,8 @@ package struct VerifyReply: Hashable, Sendable {
             }
         }
         return TableSchema(
-            kind: kind, definition: firstRowField(4) ?? "", engine: firstRowField(1) ?? "", isTransactional: firstRowField(2) == "1", columns: columns("c"),
+            kind: kind, definition: firstRowField(4) ?? "", engine: firstRowField(1) ?? "", isTransactional: firstRowField(2) == "1",
+            columns: columns("c"),
             index: firstRowField(3) ?? "", key: columns("k"))
     }
 

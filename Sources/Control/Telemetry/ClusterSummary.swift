@@ -29,7 +29,9 @@ package struct ClusterSummary: Sendable {
         let reached = configuration.voters.count { report(Int($0.rawValue)) != nil }
         guard let masterReport else {
             if let next = reports.first(where: { $0.state == .takingOver }) { return (.critical, "Writes wait: node \(next.id) takes over.") }
-            if reports.contains(where: \.isInContactWithMaster) { return (.critical, "The master does not answer this node, but was heard a moment ago.") }
+            if reports.contains(where: \.isInContactWithMaster) {
+                return (.critical, "The master does not answer this node, but was heard a moment ago.")
+            }
             if reached < configuration.majoritySize {
                 return (.critical, "No writes through this node: it is cut off from the others, or they are down.")
             }
@@ -37,7 +39,9 @@ package struct ClusterSummary: Sendable {
             return (.critical, "Writes have stopped: there is no master.")
         }
         guard masterReport.acceptsWrites else { return (.critical, "Writes have stopped: the master, node \(masterReport.id), can't take them.") }
-        if masterReport.databaseUnresponsiveMs > Self.silenceThresholdMs { return (.critical, "Writes wait: the database of the master, node \(masterReport.id), does not answer.") }
+        if masterReport.databaseUnresponsiveMs > Self.silenceThresholdMs {
+            return (.critical, "Writes wait: the database of the master, node \(masterReport.id), does not answer.")
+        }
         guard masterReport.hasAutomaticFailover, !reports.contains(where: \.isFailoverPaused) else {
             return (.warning, "Writes work. If the master fails, they stop until an operator acts.")
         }
@@ -69,7 +73,8 @@ package struct ClusterSummary: Sendable {
     package func json(isForOperator: Bool) -> JSONValueTree {
         let verdict = healthVerdict
         return .object([
-            ("scope", .text(clusterName)), ("told_by", .number(localReport.id)), ("level", .text(verdict.level.rawValue)), ("verdict", .text(verdict.explanation)),
+            ("scope", .text(clusterName)), ("told_by", .number(localReport.id)), ("level", .text(verdict.level.rawValue)),
+            ("verdict", .text(verdict.explanation)),
             ("failures_tolerated", .number(masterReport?.failuresTolerated)), ("pause", .boolean(reports.contains(where: \.isFailoverPaused))),
             ("members", .list(memberIDs.map { .object(memberJSONFields($0, isForOperator)) })),
         ])
@@ -83,8 +88,10 @@ package struct ClusterSummary: Sendable {
         members += [
             ("role", .text(node.isMaster ? "leader" : node.isWitness ? "witness" : "replica")),
             ("state", .text(node.state == .serving ? "running" : "\(node.state)")),
-            ("host", .text(drivers?.host)), ("port", .number(drivers.map { Int($0.port) })), ("api_url", .text(node.httpURL.isEmpty ? nil : node.httpURL)),
-            ("timeline", .number(node.epoch)), ("applied", .text(node.appliedPosition)), ("lag", .number(node.lagBytes)), ("lag_ms", .number(node.lagMs)),
+            ("host", .text(drivers?.host)), ("port", .number(drivers.map { Int($0.port) })),
+            ("api_url", .text(node.httpURL.isEmpty ? nil : node.httpURL)),
+            ("timeline", .number(node.epoch)), ("applied", .text(node.appliedPosition)), ("lag", .number(node.lagBytes)),
+            ("lag_ms", .number(node.lagMs)),
             ("sync", .boolean(node.isSynchronous)), ("clients", .number(node.clientCount)),
         ]
         return isForOperator ? members + [("health", .text(node.healthText)), ("progress", .text(node.progressText))] : members

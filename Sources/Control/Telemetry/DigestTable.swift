@@ -51,7 +51,9 @@ package struct DigestTable: Sendable {
         for (place, entry) in entries.enumerated() { indexByText[entry.text] = place }
     }
 
-    private func topByTotalTime(_ count: Int) -> [Entry] { Array(entries.sorted { $0.counters.durations.totalUs > $1.counters.durations.totalUs }.prefix(count)) }
+    private func topByTotalTime(_ count: Int) -> [Entry] {
+        Array(entries.sorted { $0.counters.durations.totalUs > $1.counters.durations.totalUs }.prefix(count))
+    }
 
     /// Returns one row, with the fields in `columnNames`, for each of the `most` digests with the greatest total time.
     package func rows(most: Int) -> [[String?]] {

@@ -26,12 +26,16 @@ package struct FailoverTimer: Sendable {
 
     /// Records that the link to the master was closed.
     package mutating func recordDisconnect(_ master: NodeID, nowMs: Int) {
-        guard let lastMasterContact, lastMasterContact.master == master, masterLoss == nil, nowMs - lastMasterContact.heardMs < masterTimeoutMs else { return }
+        guard let lastMasterContact, lastMasterContact.master == master, masterLoss == nil, nowMs - lastMasterContact.heardMs < masterTimeoutMs else {
+            return
+        }
         masterLoss = (nowMs, "closed its connection: its process or database ended, or it stepped down")
     }
 
     /// Records that this node stepped down as master.
-    package mutating func recordStepDown(_ own: NodeID, nowMs: Int) { (lastMasterContact, masterLoss, handover) = ((own, nowMs), (nowMs, "had stepped down"), nil) }
+    package mutating func recordStepDown(_ own: NodeID, nowMs: Int) {
+        (lastMasterContact, masterLoss, handover) = ((own, nowMs), (nowMs, "had stepped down"), nil)
+    }
 
     /// - Parameters:
     ///   - waitedMs: how long writes have already waited on the old master.
@@ -44,7 +48,8 @@ package struct FailoverTimer: Sendable {
         let handed = handover.map { ($0.toldMs - $0.waitedMs, $0.trouble.map { "handed over: \($0)" } ?? "handed over, as an operator asked") }
         let (sinceMs, cause) = handed ?? masterLoss ?? (lastMasterContact.heardMs, "fell silent: it hangs, or its machine or network is gone")
         return MasterChange(
-            isPlanned: handover.map { $0.trouble == nil } ?? false, formerMaster: lastMasterContact.master, cause: "node \(lastMasterContact.master) \(cause)",
+            isPlanned: handover.map { $0.trouble == nil } ?? false, formerMaster: lastMasterContact.master,
+            cause: "node \(lastMasterContact.master) \(cause)",
             writeOutageMs: nowMs - sinceMs)
     }
 }

@@ -39,22 +39,29 @@ package struct NodeMetrics: Sendable {
         out.writeGauge("start_time", "The Unix time of the node's start.", milliseconds: startedAtUnixMs)
         out.writeBooleanGauge("serving", "Whether the node serves reads.", nodeReport.isServing)
         out.writeBooleanGauge("writable", "Whether the node is master and accepts writes.", nodeReport.acceptsWrites)
-        out.writeBooleanGauge("database_up", "Whether the database responds and has disk space.", nodeReport.isWitness ? nil : nodeReport.isDatabaseHealthy)
+        out.writeBooleanGauge(
+            "database_up", "Whether the database responds and has disk space.", nodeReport.isWitness ? nil : nodeReport.isDatabaseHealthy)
         out.writeCounters("database_crashes", "Crashes of the private database.", [("", databaseCrashCount)])
         out.writeGauge("disk_free_bytes", "Free space on the disk of the data directory.", diskUsage?.freeBytes)
         out.writeGauge("disk_size_bytes", "The size of the data directory's disk.", diskUsage?.sizeBytes)
         out.writeBooleanGauge("disk_low", "Whether the free space is below limits.diskFreeBytesMin.", diskUsage?.isLow)
-        out.writeBooleanGauge("needs_attention", "Whether health in .status reports a problem besides the node's state.", !nodeReport.healthProblems.isEmpty)
+        out.writeBooleanGauge(
+            "needs_attention", "Whether health in .status reports a problem besides the node's state.", !nodeReport.healthProblems.isEmpty)
         out.writeBooleanGauge("data_differs", "Whether .verify found nodes that differ.", hasDataDifferences)
         out.writeGauge("tls_expiry_timestamp", "The Unix time at which the node's TLS certificate expires.", milliseconds: certificateExpiryUnixMs)
         out.writeHistograms(
-            "loop_delay", "The lateness of an event loop's timer, sampled once a second.", loopCounters.map { (label("loop", $0.name), $0.measures.timerDelays) })
-        out.writeCounters("event_command_failures", "Events for which events.command failed, or was not run.", [("", nodeCounters.eventCommandFailures)])
+            "loop_delay", "The lateness of an event loop's timer, sampled once a second.",
+            loopCounters.map { (label("loop", $0.name), $0.measures.timerDelays) })
+        out.writeCounters(
+            "event_command_failures", "Events for which events.command failed, or was not run.", [("", nodeCounters.eventCommandFailures)])
     }
 
     private func writeReplicationMetrics(_ out: inout PrometheusWriter) {
-        out.writeGauge("applied_sequence", "The sequence number of the last applied transaction.", nodeReport.isServing && !nodeReport.isWitness ? appliedSequence : nil)
-        out.writeBooleanGauge("master_heard", "Whether a slave or witness is in contact with its master.", nodeReport.isMaster ? nil : nodeReport.isInContactWithMaster)
+        out.writeGauge(
+            "applied_sequence", "The sequence number of the last applied transaction.",
+            nodeReport.isServing && !nodeReport.isWitness ? appliedSequence : nil)
+        out.writeBooleanGauge(
+            "master_heard", "Whether a slave or witness is in contact with its master.", nodeReport.isMaster ? nil : nodeReport.isInContactWithMaster)
         out.writeBooleanGauge("apply_failed", "Whether the database failed to apply a transaction.", nodeReport.state == .applyFailed)
         out.writeGauge("replication_lag", "How far a slave is behind its master.", milliseconds: nodeReport.lagMs)
         out.writeGauge("replication_lag_bytes", "How much of the log a slave has not applied, estimated.", nodeReport.lagBytes)
@@ -66,28 +73,35 @@ package struct NodeMetrics: Sendable {
         out.writeGauge("journal_max_bytes", "The size at which a slave stops receiving.", journalUsage?.bytesMax)
         out.writeGauge("journal_files", "The number of files in a slave's journal.", journalUsage?.files)
         out.writeBooleanGauge("snapshot_in_progress", "Whether the node is receiving a snapshot.", nodeReport.state == .takingSnapshot)
-        let snapshots = [(label("direction", "taken"), nodeCounters.snapshotReceiveTimes), (label("direction", "given"), nodeCounters.snapshotSendTimes)]
+        let snapshots = [
+            (label("direction", "taken"), nodeCounters.snapshotReceiveTimes), (label("direction", "given"), nodeCounters.snapshotSendTimes),
+        ]
         out.writeHistograms("snapshot_duration", "The duration of snapshots by mariadb-backup or mariadb-dump.", snapshots)
         out.writeCounters("snapshot_failures", "Snapshots that failed.", [("", nodeCounters.failedSnapshotCount)])
     }
 
     private func writeFailoverMetrics(_ out: inout PrometheusWriter) {
         out.writeGauge("epoch", "The current epoch, which increases with every election.", nodeReport.epoch)
-        out.writeGauges("member_up", "On the master: whether the member is reachable.", memberReachability.map { (label("member", $0.id), $0.isUp ? 1 : 0) })
+        out.writeGauges(
+            "member_up", "On the master: whether the member is reachable.", memberReachability.map { (label("member", $0.id), $0.isUp ? 1 : 0) })
         out.writeGauge("failures_tolerated", "On the master: how many more nodes may fail without writes stopping.", nodeReport.failuresTolerated)
         out.writeBooleanGauge("failover_automatic", "Whether failover is automatic.", nodeReport.hasAutomaticFailover)
         out.writeBooleanGauge("failover_paused", "Whether an operator has paused failover.", nodeReport.isFailoverPaused)
         out.writeCounters("failovers", "Failovers to this node.", [("", nodeCounters.failoverOutages.count)])
-        out.writeGauge("last_failover_timestamp", "The Unix time of the last failover to this node, or 0.", milliseconds: nodeCounters.lastFailoverUnixMs ?? 0)
+        out.writeGauge(
+            "last_failover_timestamp", "The Unix time of the last failover to this node, or 0.", milliseconds: nodeCounters.lastFailoverUnixMs ?? 0)
         let changes = [(label("kind", "failover"), nodeCounters.failoverOutages), (label("kind", "switchover"), nodeCounters.switchoverOutages)]
         out.writeHistograms("master_change", "Write outages that ended with this node as master.", changes)
-        out.writeCounters("transactions_taken_back", "Transactions truncated from the log because the new master lacked them.", [("", nodeCounters.truncatedTransactions)])
+        out.writeCounters(
+            "transactions_taken_back", "Transactions truncated from the log because the new master lacked them.",
+            [("", nodeCounters.truncatedTransactions)])
     }
 
     private func writeClientMetrics(_ out: inout PrometheusWriter) {
         let all = loopCounters.reduce(into: LoopCounters()) { $0.add($1.measures) }
         let groups = StatementGroup.allCases.map { (label("class", $0.metricLabel), all.statementsByGroup[$0.rawValue]) }
-        out.writeHistograms("statement_duration", "The latency of clients' statements, until the end of the reply.", groups.map { ($0, $1.durations) })
+        out.writeHistograms(
+            "statement_duration", "The latency of clients' statements, until the end of the reply.", groups.map { ($0, $1.durations) })
         out.writeCounters("statement_errors", "Statements that failed or were refused.", groups.map { ($0, $1.errorCount) })
         out.writeCounters("statement_rows", "Rows returned or changed by statements.", groups.map { ($0, $1.rowCount) })
         out.writeCounters("statements_forwarded", "Statements forwarded to the master.", groups.map { ($0, $1.forwardedCount) })
@@ -95,7 +109,8 @@ package struct NodeMetrics: Sendable {
         out.writeGauge("sessions", "Connected clients.", nodeReport.clientCount)
         out.writeGauge("sessions_max", "The limit on connected clients.", clientsMax)
         out.writeGauges(
-            "pool_connections", "Database connections for clients.", [(label("state", "in_use"), poolUsage.inUse), (label("state", "idle"), poolUsage.idle)])
+            "pool_connections", "Database connections for clients.",
+            [(label("state", "in_use"), poolUsage.inUse), (label("state", "idle"), poolUsage.idle)])
         out.writeGauge("pool_connections_max", "The limit on database connections for clients.", poolUsage.most)
         out.writeGauge("pool_waiting", "Statements waiting for a database connection.", poolUsage.waiting)
     }

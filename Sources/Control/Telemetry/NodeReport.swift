@@ -75,7 +75,8 @@ extension NodeReport {
 
     package var wireRows: [[String?]] {
         [
-            Self.textKeyPaths.map { self[keyPath: $0] }, Self.flagKeyPaths.map { String(self[keyPath: $0]) }, Self.numberKeyPaths.map { String(self[keyPath: $0]) },
+            Self.textKeyPaths.map { self[keyPath: $0] }, Self.flagKeyPaths.map { String(self[keyPath: $0]) },
+            Self.numberKeyPaths.map { String(self[keyPath: $0]) },
             Self.optionalNumberKeyPaths.map { self[keyPath: $0].map { String($0) } },
         ]
     }

@@ -101,7 +101,9 @@ package final class AppliedPosition: Sendable {
     package func recordCommit(_ position: Position, term: Int, nowMs: Int) {
         let reached = state.withLock { state -> [Waiter] in
             guard state.generation == term else { return [] }
-            if state.sampledCommits.count < Self.sampledCommitsMax, state.sampledCommits.last.map({ nowMs - $0.atMs >= Self.commitSampleIntervalMs }) ?? true {
+            if state.sampledCommits.count < Self.sampledCommitsMax,
+                state.sampledCommits.last.map({ nowMs - $0.atMs >= Self.commitSampleIntervalMs }) ?? true
+            {
                 state.sampledCommits.append((position, nowMs))
             }
             return state.advance(min(position, state.quorumLimit ?? position))

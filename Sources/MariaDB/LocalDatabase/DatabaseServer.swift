@@ -124,7 +124,10 @@ import TLS
         connectionsMax = options.connectionsMax
         options.accounts = accounts(files: settings.session.allowsFileAccess)
         options.tlsCredentials = tls.map {
-            (String(decoding: $0.serverIdentity.key + $0.serverIdentity.certificates, as: UTF8.self), String(decoding: $0.caCertificates, as: UTF8.self))
+            (
+                String(decoding: $0.serverIdentity.key + $0.serverIdentity.certificates, as: UTF8.self),
+                String(decoding: $0.caCertificates, as: UTF8.self)
+            )
         }
         createdAccounts = options.accounts
         return PrivateServer(options: options) { [weak self] event in

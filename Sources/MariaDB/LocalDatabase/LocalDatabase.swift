@@ -66,7 +66,8 @@ package import NodeConfig
 
     package func inspect(_ required: RequiredSettings, _ done: @escaping ResultHandler<Inspection>) {
         let refusals = "(SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'CONNECTION_ERRORS_MAX_CONNECTIONS')"
-        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, @@GLOBAL.gtid_binlog_state AS written") { result in
+        control.query("SELECT \(required.selectList(.correctedAtRuntime)), \(refusals) AS refusals, @@GLOBAL.gtid_binlog_state AS written") {
+            result in
             done(
                 result.map { found in
                     Inspection(
@@ -78,7 +79,9 @@ package import NodeConfig
 
     // MARK: Roles
 
-    package func correctSetting(_ setting: RequiredSettings.Setting, done: @escaping ResultHandler<Void>) { control.runInOrder([setting.setGlobalSQL], done: done) }
+    package func correctSetting(_ setting: RequiredSettings.Setting, done: @escaping ResultHandler<Void>) {
+        control.runInOrder([setting.setGlobalSQL], done: done)
+    }
 
     /// Configures a server as the master. The server must have been started for a master, or have served as one before.
     package func configureAsMaster(serverID: UInt32, done: @escaping ResultHandler<Void>) {

@@ -1,4 +1,3 @@
-import ClusterModel
 import DataDirectory
 package import EventLoop
 package import MariaDBConnector

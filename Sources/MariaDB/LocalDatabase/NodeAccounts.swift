@@ -1,6 +1,5 @@
 import MariaDBConnector
 import MariaDBServer
-import StatementGate
 
 /// The node's accounts in a private database. Their privileges are a second line of defense after the statement gate: clients' dynamic SQL,
 /// routines and views run with the privileges of their account and no more.

@@ -76,7 +76,9 @@ import MariaDBConnector
 
     private func scheduleNextPoll() {
         guard !isStopped else { return }
-        let pause = appliedPosition.hasWaiters ? Self.intervalWithWaitersMs : appliedPosition.value < targetPosition() ? Self.intervalWhenBehindMs : idleIntervalMs
+        let pause =
+            appliedPosition.hasWaiters
+            ? Self.intervalWithWaitersMs : appliedPosition.value < targetPosition() ? Self.intervalWhenBehindMs : idleIntervalMs
         isAtIdleInterval = pause == idleIntervalMs
         timer = loop.after(milliseconds: pause) { [weak self] in self?.queryPosition() }
     }

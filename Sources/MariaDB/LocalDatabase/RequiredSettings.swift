@@ -73,7 +73,9 @@ package struct RequiredSettings: Equatable {
         }
 
         var serverOption: ServerSetting { ServerSetting(name: variable, value: optionValue ?? requiredValueText) }
-        package var setGlobalSQL: String { "SET GLOBAL \(variable)=\(!requiredValueText.isEmpty && requiredValueText.allSatisfy(\.isNumber) ? requiredValueText : "'\(requiredValueText)'")" }
+        package var setGlobalSQL: String {
+            "SET GLOBAL \(variable)=\(!requiredValueText.isEmpty && requiredValueText.allSatisfy(\.isNumber) ? requiredValueText : "'\(requiredValueText)'")"
+        }
 
         /// Whether changing this setting disturbs the binlog reader whose acknowledgements commits wait for.
         package var affectsCommitGate: Bool { variable.hasPrefix("rpl_semi_sync_") || variable == "binlog_checksum" }
@@ -106,9 +108,12 @@ package struct RequiredSettings: Equatable {
             Setting("init_slave", SessionVariables.applierSetupSQL, ifPrivate, "a slave must apply whatever its master accepted"),
             Setting("expire_logs_days", "0", ifPrivate.union(.setAtStart), "the node purges binlogs that no other node needs"),
             Setting("log_bin_trust_function_creators", "1", ifPrivate.union(.setAtStart), "the client account creates functions"),
-            Setting("read_only", isMaster ? "0" : "1", [.setAtStart, .correctedAtRuntime], isMaster ? "a master takes writes" : "a slave's data is its master's"),
+            Setting(
+                "read_only", isMaster ? "0" : "1", [.setAtStart, .correctedAtRuntime],
+                isMaster ? "a master takes writes" : "a slave's data is its master's"),
         ]
-        return general + Self.durabilitySettings(isMaster: isMaster) + own + (isMaster || isPrivate ? delaysCommits.map(Self.semiSyncSettings) ?? [] : [])
+        return general + Self.durabilitySettings(isMaster: isMaster) + own
+            + (isMaster || isPrivate ? delaysCommits.map(Self.semiSyncSettings) ?? [] : [])
     }
 
     /// A slave does not sync each commit, because its journal can replay them.

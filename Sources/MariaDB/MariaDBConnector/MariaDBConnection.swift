@@ -290,7 +290,8 @@ package final class MariaDBConnection: ChannelHandler {
         sink.ended(
             ResultEnd(
                 affected: end.affectedRows, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
-                position: gtid.map { Position($0) }, session: end.sessionChange.rawStateInfo, changedSession: end.sessionChange.hasStateChange && !isAmbiguous, more: more
+                position: gtid.map { Position($0) }, session: end.sessionChange.rawStateInfo,
+                changedSession: end.sessionChange.hasStateChange && !isAmbiguous, more: more
             ))
     }
 

@@ -1,5 +1,4 @@
 package import ClusterModel
-import EventLoop
 package import MySQLProtocol
 
 /// One row, valid only during the call that receives it.

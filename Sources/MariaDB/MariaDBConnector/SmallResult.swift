@@ -1,5 +1,4 @@
 import ClusterModel
-import EventLoop
 import MySQLProtocol
 
 /// The small result set of an internal query, as text.

@@ -1,4 +1,3 @@
-import ClusterModel
 import Glibc
 
 /// Builds the command lines of the MariaDB programs that the node runs.
@@ -9,7 +8,8 @@ enum Arguments {
             throw .unwritable(what: "the database option \"\(setting.name)\"")
         }
         // --no-defaults works only as the first argument.
-        return ["--no-defaults"] + overridableDefaults(options) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths) + runAsRootOption()
+        return ["--no-defaults"] + overridableDefaults(options) + options.operatorSettings.flatMap(\.arguments) + enforcedOptions(options, paths)
+            + runAsRootOption()
     }
 
     static func enforcedOptions(_ options: PrivateServerOptions, _ paths: ServerPaths) -> [String] {

@@ -1,5 +1,3 @@
-import ClusterModel
-
 /// A mariadbd option that the operator adds, passed as `--name=value`.
 package struct ServerSetting: Sendable, Equatable {
     /// The name without leading dashes, such as `innodb-buffer-pool-size`.

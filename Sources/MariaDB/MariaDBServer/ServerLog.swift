@@ -28,13 +28,17 @@ final class ServerLog {
     var sizeBytes: Int { Self.size(path) }
 
     /// The last lines of this run, unredacted. They are for parsing and must not be displayed.
-    func lastLinesUnredacted() -> [String] { lines(from: max(runStartOffset, sizeBytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax) }
+    func lastLinesUnredacted() -> [String] {
+        lines(from: max(runStartOffset, sizeBytes - Self.lastLinesMax * Self.lineBytesMax)).suffix(Self.lastLinesMax)
+    }
 
     /// The last lines of this run, with SQL statements and values redacted. `errorLines` and `initFileError` redact them too.
     func lastLines() -> [String] {
         let offset = max(runStartOffset, sizeBytes - Self.tailBytesMax)
-        return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == runStartOffset).suffix(Self.lastLinesMax)
-            .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
+        return ServerMessageRedactor.withoutValues(lines(from: offset, eachBytesMax: .max), isWhole: offset == runStartOffset).suffix(
+            Self.lastLinesMax
+        )
+        .map { String(decoding: $0.utf8.prefix(Self.lineBytesMax), as: UTF8.self) }
     }
 
     /// The first error lines of this run.
@@ -46,8 +50,10 @@ final class ServerLog {
     /// before the server is ready.
     func initFileError() -> String? {
         let marker = "ERROR: "
-        return lines(from: max(runStartOffset, sizeBytes - Self.readBytesMax)).first { $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true }
-            .map { ServerMessageRedactor.withoutValues($0) }
+        return lines(from: max(runStartOffset, sizeBytes - Self.readBytesMax)).first {
+            $0.hasPrefix(marker) && $0.dropFirst(marker.count).first?.isNumber == true
+        }
+        .map { ServerMessageRedactor.withoutValues($0) }
     }
 
     private func lines(from offset: Int, eachBytesMax: Int = lineBytesMax) -> [String] {

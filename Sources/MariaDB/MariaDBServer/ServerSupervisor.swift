@@ -43,11 +43,14 @@ struct ServerSupervisor {
         for pid in try OrphanedServer.stopAll(paths, graceMs: options.stopTimeoutMs) { onEvent(.orphanStopped(pid: pid)) }
         try SnapshotFiles(paths).recoverAfterCrash()
         while case .exited(let how, let lines, let healthyMs) = try runOnceToleratingErrors(paths) {
-            guard case .restart(let inMs) = restartPolicy.decideAfterExit(healthyMs: healthyMs) else { throw .startFailed(how: how, lastLogLines: lines) }
+            guard case .restart(let inMs) = restartPolicy.decideAfterExit(healthyMs: healthyMs) else {
+                throw .startFailed(how: how, lastLogLines: lines)
+            }
             let isLast = stopRequest.isRestartDisabled
             onEvent(
                 .exited(
-                    ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restartPolicy.failuresInARow)))
+                    ServerExit(explanation: how, lastLogLines: lines, restartInMs: isLast ? nil : inMs, failuresInARow: restartPolicy.failuresInARow))
+            )
             if isLast || stopRequest.wait(ms: inMs) { return }
         }
     }

@@ -57,7 +57,8 @@ package import Telemetry
     /// Returns the handshake frame for a new connection to another node. Its authentication proof is still empty.
     package func makeHelloFrame() throws -> Frame.Hello {
         Frame.Hello(
-            cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0, address: advertisedAddress,
+            cluster: settings.cluster.name, uuid: directory.state.uuid, id: (directory.state.id ?? settings.id)?.rawValue ?? 0,
+            address: advertisedAddress,
             nonce: Frame.Hello.nonce(try Digests.randomBytes(32)), proof: [], isWitness: isWitness)
     }
 

@@ -55,7 +55,9 @@ import Telemetry
         // A master that is stepping down reports its own epoch to waiting requests, even if the election has moved to a later epoch.
         facts.epoch = roles.current.master?.epoch ?? elections.epoch
         (facts.masterAddress, facts.servesReads, facts.noMasterReason) = (roles.masterAddress, servesReads, noMasterReason)
-        (facts.notReadyError, facts.hasServedClients, facts.writeRefusal) = (node.notReady, node.database.hasServedClients, roles.current.activeRole?.writeRefusal)
+        (facts.notReadyError, facts.hasServedClients, facts.writeRefusal) = (
+            node.notReady, node.database.hasServedClients, roles.current.activeRole?.writeRefusal
+        )
         facts.dataRefusal = context.isWitness ? node.witnessRefusal : node.members.removalError
         (facts.delaysWrites, facts.isStopping, facts.isDatabaseUp) = (node.admin.switchover != nil, context.isStopping, context.database.isUp)
         (facts.configuration, facts.removedNodeIDs) = (configuration, context.membership.removedMembers.map(\.id))
@@ -69,7 +71,8 @@ import Telemetry
         let members = configuration.members.map { "\($0.id)=\($0.kind.nameInFile)" }.joined(separator: " ")
         let identity = [
             StatusField("node", context.id.rawValue), StatusField("role", value: .role(roles.reportedRole)),
-            StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name), StatusField("address", context.advertisedAddress),
+            StatusField("epoch", elections.epoch.rawValue), StatusField("cluster", settings.cluster.name),
+            StatusField("address", context.advertisedAddress),
             StatusField("mysql", mysqlAddress?.description ?? "off"), StatusField("http", httpAddress?.description ?? "off"),
             StatusField("master", node.masterDescription), StatusField("version", DDBVersion.text), StatusField("commit", buildCommit),
             StatusField("protocol", ProtocolVersion.newestSupported.number),
@@ -142,9 +145,13 @@ import Telemetry
 
     /// Each problem is written in whole sentences.
     private var roleIndependentProblems: [String] {
-        let cluster: [String?] = [node.members.duplicateClusterProblem, clients.sharedState.shortageMessage, node.database.driftMonitor.healthProblem, roles.leaderSearch.healthProblem]
+        let cluster: [String?] = [
+            node.members.duplicateClusterProblem, clients.sharedState.shortageMessage, node.database.driftMonitor.healthProblem,
+            roles.leaderSearch.healthProblem,
+        ]
         let services: [String?] = [
-            node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure, node.monitor.healthProblem, httpProblem,
+            node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,
+            node.monitor.healthProblem, httpProblem,
         ]
         let rest: [String?] = [diskWarning, isFailoverPaused ? "Automatic failover is paused: run .resume." : nil]
         return (cluster + services + node.database.healthProblems + rest).compactMap { $0 }
@@ -152,7 +159,8 @@ import Telemetry
 
     /// Warns of low disk space. `roleHealth` reports a disk that is already full.
     private var diskWarning: String? {
-        guard let space = context.probe.diskSpace, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.healthProblem == nil else {
+        guard let space = context.probe.diskSpace, space.isLow(freeBytesMin: settings.limits.diskFreeBytesMin), context.probe.healthProblem == nil
+        else {
             return nil
         }
         return "The disk of \(context.directory.path) has only \(space.freeBytes >> 20) MiB free: free up space before writes stop."
@@ -190,24 +198,33 @@ extension NodeReporter: MonitoredNode {
         report.state = context.isStopping ? .stopping : isRemoved ? .removed : probe.healthProblem?.memberState ?? own?.state ?? .starting
         (report.healthText, report.healthProblems, report.progressText) = (health.text, localProblem ?? "", progressMessage)
         (report.appliedPosition, report.clientCount) = ("\(context.appliedPosition.value)", clients.sharedState.slots.clientCount)
-        (report.mysqlAddress, report.httpURL) = (mysqlAddress.map(replacingWildcardHost) ?? "", httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? "")
+        (report.mysqlAddress, report.httpURL) = (
+            mysqlAddress.map(replacingWildcardHost) ?? "", httpAddress.map { "\(scheme)://\(replacingWildcardHost($0))/" } ?? ""
+        )
         (report.isDatabaseHealthy, report.databaseUnresponsiveMs) = (context.database.isUp && probe.healthProblem == nil, probe.unansweredPingMs)
         report.isServing = node.database.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
         report.acceptsWrites = roles.isMaster && report.isServing && roles.current.activeRole?.writeRefusal == nil
-        (report.isFailoverPaused, report.hasAutomaticFailover, report.isInContactWithMaster) = (isFailoverPaused, isAutoFailoverActive, roles.leaderLink?.hasRecentHeartbeat ?? false)
+        (report.isFailoverPaused, report.hasAutomaticFailover, report.isInContactWithMaster) = (
+            isFailoverPaused, isAutoFailoverActive, roles.leaderLink?.hasRecentHeartbeat ?? false
+        )
         if let master = roles.current.master, let redundancy {
-            report.failuresTolerated = isAutoFailoverActive ? redundancy.failuresTolerated(in: configuration, copies: master.commitGate.requiredCopies, inSync: master.inSyncTracker.requiredNodes) : 0
+            report.failuresTolerated =
+                isAutoFailoverActive
+                ? redundancy.failuresTolerated(
+                    in: configuration, copies: master.commitGate.requiredCopies, inSync: master.inSyncTracker.requiredNodes) : 0
         }
         if let slave = roles.current.slave, report.isServing {
             report.isSynchronous = report.isInContactWithMaster && slave.isSynchronous
-            (report.lagMs, report.lagBytes) = report.isInContactWithMaster ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
+            (report.lagMs, report.lagBytes) =
+                report.isInContactWithMaster ? (slave.lagMs(told: own?.lagMs), slave.lagBytes()) : (slave.stalenessMs, nil)
         }
         return report
     }
 
     /// Returns the address as text, with a wildcard host replaced by the node's advertised host.
     private func replacingWildcardHost(_ address: NodeAddress) -> String {
-        NodeAddress(host: address.isWildcard ? NodeAddress(context.advertisedAddress)?.host ?? address.host : address.host, port: address.port).description
+        NodeAddress(host: address.isWildcard ? NodeAddress(context.advertisedAddress)?.host ?? address.host : address.host, port: address.port)
+            .description
     }
 
     private var progressMessage: String {

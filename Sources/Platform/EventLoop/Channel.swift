@@ -191,7 +191,9 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         let before = totalBytesSent
         guard encryptPendingPlaintext() else { return }
         while sentOffset < outputBuffer.count {
-            let count = outputBuffer.withUnsafeBytes { send(descriptor, $0.baseAddress.map { $0 + sentOffset }, outputBuffer.count - sentOffset, Int32(MSG_NOSIGNAL)) }
+            let count = outputBuffer.withUnsafeBytes {
+                send(descriptor, $0.baseAddress.map { $0 + sentOffset }, outputBuffer.count - sentOffset, Int32(MSG_NOSIGNAL))
+            }
             if count < 0 {
                 if errno == EINTR { continue }
                 if errno == EAGAIN { break }
@@ -202,7 +204,11 @@ package final class Channel: DescriptorWatcher, IterationEndWork {
         }
         discardSentBytes()
         updateBudgetCharge()
-        if outputBuffer.isEmpty { outputStalledSinceMs = nil } else if outputStalledSinceMs == nil || totalBytesSent > before { outputStalledSinceMs = EventLoop.nowMs() }
+        if outputBuffer.isEmpty {
+            outputStalledSinceMs = nil
+        } else if outputStalledSinceMs == nil || totalBytesSent > before {
+            outputStalledSinceMs = EventLoop.nowMs()
+        }
         if unsentBytes == 0, closesWhenSent { return tearDown(.closedLocally) }
         setInterest(.writable, !outputBuffer.isEmpty)
         if wasFull, unsentBytes <= highWaterBytes / 2 {

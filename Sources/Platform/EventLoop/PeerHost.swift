@@ -55,7 +55,9 @@ package struct PeerHost: Hashable, Sendable, CustomStringConvertible {
     package var description: String {
         switch addressBytes.count {
         case 4: addressBytes.map { "\($0)" }.joined(separator: ".")
-        case 8: stride(from: 0, to: 8, by: 2).map { String(Int(addressBytes[$0]) << 8 | Int(addressBytes[$0 + 1]), radix: 16) }.joined(separator: ":") + "::/64"
+        case 8:
+            stride(from: 0, to: 8, by: 2).map { String(Int(addressBytes[$0]) << 8 | Int(addressBytes[$0 + 1]), radix: 16) }.joined(separator: ":")
+                + "::/64"
         default: "unknown"
         }
     }

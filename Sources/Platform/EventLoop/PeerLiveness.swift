@@ -13,7 +13,12 @@ enum PeerLiveness {
         guard let own = endpoint(descriptor, getsockname), let peer = endpoint(descriptor, getpeername), own.isLoopback, peer.isLoopback else {
             return done(false)
         }
-        loop.run(on: queue, { !isSocketOpenInAnyProcess(local: peer.procNetAddress, remote: own.procNetAddress, table: peer.isIPv6 ? "/proc/net/tcp6" : "/proc/net/tcp") }, done: done)
+        loop.run(
+            on: queue,
+            {
+                !isSocketOpenInAnyProcess(
+                    local: peer.procNetAddress, remote: own.procNetAddress, table: peer.isIPv6 ? "/proc/net/tcp6" : "/proc/net/tcp")
+            }, done: done)
     }
 
     private struct Endpoint: Sendable {

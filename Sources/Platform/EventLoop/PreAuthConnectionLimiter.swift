@@ -30,7 +30,8 @@ package final class PreAuthConnectionLimiter {
 
     /// Registers a connection, evicting others to stay within `slotsMax`. On a timeout or eviction, `evict` is called once and must close
     /// the connection.
-    package func register(_ connection: AnyObject, of host: PeerHost = PeerHost(bytes: []), slotsMax: Int, evict: @escaping (EvictionReason) -> Void) {
+    package func register(_ connection: AnyObject, of host: PeerHost = PeerHost(bytes: []), slotsMax: Int, evict: @escaping (EvictionReason) -> Void)
+    {
         let id = ObjectIdentifier(connection)
         while entries.count >= max(1, slotsMax) {
             let most = countsByHost.values.max()

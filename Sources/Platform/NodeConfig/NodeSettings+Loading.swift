@@ -16,7 +16,8 @@ extension NodeSettings {
     }
 
     /// Loads the settings from file contents that have already been read.
-    package static func load(bytes: [UInt8]?, source: String?, isOpenToOthers: Bool, flags: CommandLineFlags) -> Result<NodeSettings, ConfigProblems> {
+    package static func load(bytes: [UInt8]?, source: String?, isOpenToOthers: Bool, flags: CommandLineFlags) -> Result<NodeSettings, ConfigProblems>
+    {
         var draft = SettingsDraft(source: source)
         if let bytes { draft.apply(file: bytes) }
         draft.apply(flags)

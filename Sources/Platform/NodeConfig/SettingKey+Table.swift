@@ -36,7 +36,8 @@ extension SettingKey {
             "mysql.multiStatements", \.mysql.allowsMultiStatements, .boolean, reloadable: true,
             "Whether a driver may enable multi-statement requests."),
         SettingKey(
-            "http.listen", \.http.listenMode, .listenMode, flag: FlagBinding("--http-listen", \.httpListenAddress), fallback: "127.0.0.1, at the node's port + 200",
+            "http.listen", \.http.listenMode, .listenMode, flag: FlagBinding("--http-listen", \.httpListenAddress),
+            fallback: "127.0.0.1, at the node's port + 200",
             "The addresses of the HTTP port, for probes, metrics and the dashboard."),
         SettingKey(
             "http.tags", \.http.tags, .tags, reloadable: true,
@@ -45,7 +46,8 @@ extension SettingKey {
             "master", \.masterAddress, connectAddressFormat.optional(), flag: FlagBinding("--master", \.masterAddress),
             "The address at which a slave or witness joins the cluster. It is not allowed for a master."),
         SettingKey(
-            "data", \.dataDirectory, ValueFormat.path.optional(), flag: FlagBinding("--data", \.dataDirectory), fallback: "./ddbnode-data/node-<port>",
+            "data", \.dataDirectory, ValueFormat.path.optional(), flag: FlagBinding("--data", \.dataDirectory),
+            fallback: "./ddbnode-data/node-<port>",
             "The data directory, which holds the private database, the journal and the node's state."),
         SettingKey(
             "cluster.name", \.cluster.name, .text("1 to 64 letters, digits, _, . or -", where: isClusterName),
@@ -89,7 +91,8 @@ extension SettingKey {
             "The ciphers for clients, as OpenSSL names separated by `:`. TLS 1.2 or 1.3 keeps its defaults if none of its ciphers is named. "
                 + "`TLS_AES_128_GCM_SHA256`, which the nodes use, is always enabled."),
         SettingKey(
-            "tls.groups", \.tls.keyExchangeGroups, ValueFormat.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).optional(),
+            "tls.groups", \.tls.keyExchangeGroups,
+            ValueFormat.text("a text of 1 to 1024 bytes", where: { (1...1024).contains($0.utf8.count) }).optional(),
             reloadable: true, fallback: "the system's",
             "The key exchange groups, as OpenSSL names such as `X25519:P-256`. The other nodes' systems must allow one of them."),
         SettingKey(
@@ -135,7 +138,8 @@ extension SettingKey {
             "pool.connectionsMax", \.pool.connectionsMax, .integer(1...10_000), reloadable: true,
             "The maximum number of database connections for clients' statements."),
         SettingKey(
-            "pool.idleMs", \.pool.idleTimeoutMs, .integer(1000...dayMs), reloadable: true, "The time after which an unused database connection is closed."),
+            "pool.idleMs", \.pool.idleTimeoutMs, .integer(1000...dayMs), reloadable: true,
+            "The time after which an unused database connection is closed."),
         SettingKey(
             "limits.connectionsMax", \.limits.connectionsMax, .integer(1...1_000_000), reloadable: true, "The maximum number of connected clients."),
         SettingKey(
@@ -237,7 +241,8 @@ extension SettingKey {
             "verify.snapshotMs", \.verify.readViewLifetimeMs, .integer(100...3_600_000), reloadable: true,
             "How long a verification uses one read view before it opens a new one. An open read view delays InnoDB's purge."),
         SettingKey(
-            "shutdown.drainMs", \.shutdown.drainTimeoutMs, .integer(0...600_000), reloadable: true, "How long a shutdown waits for running statements."),
+            "shutdown.drainMs", \.shutdown.drainTimeoutMs, .integer(0...600_000), reloadable: true,
+            "How long a shutdown waits for running statements."),
         SettingKey(
             "log.level", \.log.level, .enumCase, reloadable: true, flag: FlagBinding("--log-level", \.logLevel),
             "The lowest level that is logged."),

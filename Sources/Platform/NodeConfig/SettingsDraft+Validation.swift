@@ -28,7 +28,9 @@ extension SettingsDraft {
         case .slave, .witness:
             if !isSpecified("master") {
                 recordError("master", "must be given for a \(settings.role.rawValue): --master host:port, or \"master\" in the file")
-            } else if isValid("master"), isValid("listen"), let master = settings.masterAddress, master == settings.listenAddress || master == settings.advertisedAddress {
+            } else if isValid("master"), isValid("listen"), let master = settings.masterAddress,
+                master == settings.listenAddress || master == settings.advertisedAddress
+            {
                 recordError("master", "is this node's own address, \(master): name the node to follow")
             }
             if settings.session.allowsFileAccess { recordError("session.files", "is for a master only: a slave's data comes from its master") }
@@ -42,7 +44,8 @@ extension SettingsDraft {
             recordError(key, "is for nodes with data; a witness has no database: take this out")
         }
         if settings.authentication == .accounts, isValid("authentication") {
-            recordError("authentication", "\"accounts\" is for nodes with data; a witness has no database that knows them, and runs no SQL: take this out")
+            recordError(
+                "authentication", "\"accounts\" is for nodes with data; a witness has no database that knows them, and runs no SQL: take this out")
         }
     }
 
@@ -59,7 +62,8 @@ extension SettingsDraft {
         guard settings.authentication == .none, isValid("authentication"), isValid("mysql.listen"),
             case .addresses(let addresses) = settings.mysql.listenMode, let open = addresses.first(where: { !$0.isLoopback })
         else { return }
-        recordError("mysql.listen", "\(open) can be reached from other machines, and clients need no password: set \"authentication\" to \"accounts\"")
+        recordError(
+            "mysql.listen", "\(open) can be reached from other machines, and clients need no password: set \"authentication\" to \"accounts\"")
     }
 
     private mutating func checkAddresses() {
@@ -71,7 +75,8 @@ extension SettingsDraft {
             recordError("listen", "\(listen) is every address of this machine: set \"advertise\" to the one that the other nodes are to use")
         }
         if !listen.isLoopback, isValid("authentication"), settings.authentication == .none, settings.role != .witness {
-            recordWarning("listen", "whoever reaches \(listen) can run SQL: set \"authentication\" to \"accounts\", or keep strangers out by a firewall")
+            recordWarning(
+                "listen", "whoever reaches \(listen) can run SQL: set \"authentication\" to \"accounts\", or keep strangers out by a firewall")
         }
     }
 
@@ -117,10 +122,13 @@ extension SettingsDraft {
     /// on loopback and has no secret uses `SharedSecretFile`.
     private mutating func defaultToSharedSecretFile() {
         guard settings.authentication == .accounts, settings.role != .witness, settings.cluster.secret == nil else { return }
-        guard isValid("authentication"), isValid("cluster.secret"), isValid("cluster.secretFile"), settings.listenAddress?.isLoopback ?? true else { return }
+        guard isValid("authentication"), isValid("cluster.secret"), isValid("cluster.secretFile"), settings.listenAddress?.isLoopback ?? true else {
+            return
+        }
         guard let path = SharedSecretFile.path else {
             let advice = "name a file with the nodes' secret as cluster.secretFile, the same on every node"
-            return recordError("authentication", "\"accounts\" needs a secret of the nodes, and this user has no home folder to keep one in: \(advice)")
+            return recordError(
+                "authentication", "\"accounts\" needs a secret of the nodes, and this user has no home folder to keep one in: \(advice)")
         }
         settings.cluster.secretFile = path
         // If the file does not exist yet, the node creates it at startup.
@@ -161,8 +169,11 @@ extension SettingsDraft {
 
     /// Refuses a named time zone for a new database: its time zone tables are empty, so mariadbd would not start.
     private mutating func checkTimeZone() {
-        guard let zone = settings.database.optionValue("default_time_zone"), zone.first?.isLetter == true, zone.uppercased() != "SYSTEM" else { return }
-        guard let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" }), !fileExists(data + "/mariadb") else { return }
+        guard let zone = settings.database.optionValue("default_time_zone"), zone.first?.isLetter == true, zone.uppercased() != "SYSTEM" else {
+            return
+        }
+        guard let data = settings.dataDirectory ?? settings.listenAddress.map({ "./ddbnode-data/node-\($0.port)" }), !fileExists(data + "/mariadb")
+        else { return }
         recordError(
             "database.options",
             "default_time_zone: a new database has no time zone tables; give an offset such as \"+01:00\", or start the node with TZ=\(zone)")

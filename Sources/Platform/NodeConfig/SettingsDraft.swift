@@ -1,5 +1,3 @@
-import ClusterModel
-
 /// Settings that are being loaded, with the origin of each value and the errors found so far.
 struct SettingsDraft {
     /// The source of a key's value.
@@ -77,7 +75,8 @@ extension SettingsDraft {
 
     private mutating func apply(_ member: JSONMember, path: String, isTop: Bool) {
         guard let key = Self.keysByPath[path], isTop != path.contains(".") else {
-            problems.append(Problem(source: filePath, place: member.location, key: printableKey(path), message: unknownKeyMessage(path, isTop: isTop)))
+            problems.append(
+                Problem(source: filePath, place: member.location, key: printableKey(path), message: unknownKeyMessage(path, isTop: isTop)))
             return
         }
         guard !member.value.content.isNull else { return }
@@ -93,7 +92,8 @@ extension SettingsDraft {
         if isTop, Self.keysByPath[path] != nil { return "unknown key; a dot stands for a section: {\"limits\": {\"idleMs\": 0}}" }
         // Computing a suggestion is slow, so skip it for errors that will not be listed.
         let near =
-            problems.count < ConfigProblems.listedProblemsMax ? suggestedKey(for: path, among: SettingKey.all.map(\.path) + (isTop ? Self.sectionNames : [])) : nil
+            problems.count < ConfigProblems.listedProblemsMax
+            ? suggestedKey(for: path, among: SettingKey.all.map(\.path) + (isTop ? Self.sectionNames : [])) : nil
         return near.map { "unknown key; did you mean \"\($0)\"?" } ?? "unknown key; Docs/Configuration.md lists them all"
     }
 
@@ -103,13 +103,16 @@ extension SettingsDraft {
             origins[key.path] = .flag(flag.name)
             invalidKeys.remove(key.path)
             let content: JSONValue.Content = key.parsesFlagAsNumber && Int(text) != nil ? .number(text) : .string(text)
-            for fault in key.decode(JSONValue(content: content, location: TextLocation(line: 1, column: 1)), &settings) { recordError(key.path, fault.message) }
+            for fault in key.decode(JSONValue(content: content, location: TextLocation(line: 1, column: 1)), &settings) {
+                recordError(key.path, fault.message)
+            }
         }
     }
 
     private static let keysByPath = Dictionary(uniqueKeysWithValues: SettingKey.all.map { ($0.path, $0) })
 
-    private static let sectionNames = Set(SettingKey.all.compactMap { $0.path.firstIndex(of: ".").map($0.path.prefix(upTo:)).map(String.init) }).sorted()
+    private static let sectionNames = Set(SettingKey.all.compactMap { $0.path.firstIndex(of: ".").map($0.path.prefix(upTo:)).map(String.init) })
+        .sorted()
 }
 
 /// Formats a key for display, quoting it unless it is short, printable ASCII without spaces.

@@ -30,7 +30,9 @@ extension ValueFormat {
         _ explanation: String, readsNumbers: Bool = false, read: @escaping @Sendable (JSONValue.Content) -> Value?,
         write: @escaping @Sendable (Value) -> String?
     ) {
-        self.init(explanation: explanation, readsNumbers: readsNumbers, read: { read($0.content).map(ParseResult.value) ?? .wrongFormat }, write: write)
+        self.init(
+            validValuesDescription: explanation, parsesFlagAsNumber: readsNumbers, parse: { read($0.content).map(ParseResult.value) ?? .wrongFormat },
+            format: write)
     }
 
     /// Returns the same format for an optional setting.

@@ -82,7 +82,8 @@ package final class AuditLog: Sendable {
     /// - Parameter isUnprivileged: Whether any client can trigger the event, at any rate. So that a flood cannot displace other events,
     ///   unprivileged events are limited to half of the recent events, of the write queue and of the file. The excess for the file goes to
     ///   the `.overflow` file.
-    package func addEvent(_ what: String, _ fields: [(String, String)], isUnprivileged: Bool = false, at time: String = WallClock.iso8601Timestamp()) {
+    package func addEvent(_ what: String, _ fields: [(String, String)], isUnprivileged: Bool = false, at time: String = WallClock.iso8601Timestamp())
+    {
         let fields = fields.map { ($0, String(decoding: $1.utf8.prefix(Self.valueBytesMax), as: UTF8.self)) }
         let event = Event(time: time, name: what, detailsJSON: LineLogHandler.json(fields), isUnprivileged: isUnprivileged)
         let mayWait = state.withLock { state in
@@ -121,7 +122,9 @@ package final class AuditLog: Sendable {
             return (state.droppedLineCount, state.fileBytesMax ?? 0)
         }
         var lines = fields.map { LineLogHandler.json($0) + "\n" } ?? ""
-        if dropped > 0 { lines += LineLogHandler.json([("time", WallClock.iso8601Timestamp()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n" }
+        if dropped > 0 {
+            lines += LineLogHandler.json([("time", WallClock.iso8601Timestamp()), ("event", "lines are missing"), ("count", "\(dropped)")]) + "\n"
+        }
         let file = isUnprivileged && file.sizeBytes > bytesMax / 4 && !wasMovedOrDeleted(file) ? overflowFile : file
         let bytes = Array(((file.hasPartialLine ? "\n" : "") + lines).utf8)
         do throws(SystemError) {
@@ -192,6 +195,6 @@ extension AuditLog.Event {
         let parts = line.split(separator: "\"", maxSplits: 8, omittingEmptySubsequences: false)
         guard parts.count > 8, parts[1] == "time", parts[5] == "event", line.hasSuffix("}") else { return nil }
         let rest = parts[8].drop { $0 == "," }
-        self.init(time: String(parts[3]), what: String(parts[7]), details: "{" + rest)
+        self.init(time: String(parts[3]), name: String(parts[7]), detailsJSON: "{" + rest)
     }
 }

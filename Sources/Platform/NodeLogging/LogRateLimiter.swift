@@ -37,7 +37,9 @@ package struct LogRateLimiter<Line> {
     package mutating func recordOccurrence(_ key: String, _ line: Line, nowMs: Int) -> Int? {
         guard var entry = entries[key], nowMs - entry.lastSeenAtMs < max(Self.entryExpiryMs, 2 * entry.intervalMs) else {
             // If the table is full, the line is not tracked, so every occurrence is written.
-            if entries.count < Self.trackedLinesMax { entries[key] = Entry(intervalMs: Self.initialIntervalMs, nextWriteAtMs: nowMs + Self.initialIntervalMs, lastSeenAtMs: nowMs) }
+            if entries.count < Self.trackedLinesMax {
+                entries[key] = Entry(intervalMs: Self.initialIntervalMs, nextWriteAtMs: nowMs + Self.initialIntervalMs, lastSeenAtMs: nowMs)
+            }
             return 1
         }
         entry.lastSeenAtMs = nowMs

@@ -104,7 +104,9 @@ package struct LineLogHandler: LogHandler {
         return Array(((json ? Self.json(all) : formatKeyValuePairs(all)) + "\n").utf8)
     }
 
-    private static func formatKeyValuePairs(_ all: [(String, String)]) -> String { all.map { $0.0 + "=" + quotedIfNeeded($0.1) }.joined(separator: " ") }
+    private static func formatKeyValuePairs(_ all: [(String, String)]) -> String {
+        all.map { $0.0 + "=" + quotedIfNeeded($0.1) }.joined(separator: " ")
+    }
 
     static func json(_ all: [(String, String)]) -> String {
         "{" + all.map { jsonString($0.0) + ":" + jsonString($0.1) }.joined(separator: ",") + "}"

@@ -47,7 +47,8 @@ package final class Encryption: Sendable {
     /// Replaces the secrets. Existing connections are not affected.
     package func setSecrets(_ secrets: Secrets?, isRequired: Bool) {
         var methods = (secrets?.all ?? []).map { secret in
-            ConnectMethod(secret: secret, context: Result { () throws(TransportError) in try TLSContext.forOutgoingToNodes([ClusterKey(secret: secret)]) })
+            ConnectMethod(
+                secret: secret, context: Result { () throws(TransportError) in try TLSContext.forOutgoingToNodes([ClusterKey(secret: secret)]) })
         }
         if let secrets, !isRequired { methods.append(ConnectMethod(secret: secrets.current, context: nil)) }
         state.withLock { state in
@@ -78,7 +79,8 @@ package final class Encryption: Sendable {
 
     private func connectMethodIndex(to address: String, of methods: [ConnectMethod]) -> Int? {
         guard !methods.isEmpty else { return nil }
-        guard let fallback = fallbacksByAddress.withLock({ $0[address] }), fallback.untilMs > EventLoop.nowMs(), fallback.method < methods.count else {
+        guard let fallback = fallbacksByAddress.withLock({ $0[address] }), fallback.untilMs > EventLoop.nowMs(), fallback.method < methods.count
+        else {
             return 0
         }
         return fallback.method

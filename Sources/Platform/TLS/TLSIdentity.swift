@@ -66,7 +66,8 @@ package struct TLSIdentity: Sendable, Equatable {
         return try Self.generate(subject, kind, by: self)
     }
 
-    private static func generate(_ subject: OpaquePointer?, _ kind: CertificateKind, by authority: TLSIdentity?) throws(TransportError) -> TLSIdentity {
+    private static func generate(_ subject: OpaquePointer?, _ kind: CertificateKind, by authority: TLSIdentity?) throws(TransportError) -> TLSIdentity
+    {
         guard let key = ddb_make_key(), let made = X509_new() else { throw .openSSL("cannot generate a key") }
         let certificate = Certificate(made)
         defer { EVP_PKEY_free(key) }
@@ -91,7 +92,8 @@ package struct TLSIdentity: Sendable, Equatable {
             certificates: PEM.captureOutput { PEM_write_bio_X509($0, certificate.pointer) } + (authority?.certificates ?? []))
     }
 
-    private static func addExtension(_ number: Int32, _ text: String, to certificate: OpaquePointer, by issuer: OpaquePointer) throws(TransportError) {
+    private static func addExtension(_ number: Int32, _ text: String, to certificate: OpaquePointer, by issuer: OpaquePointer) throws(TransportError)
+    {
         guard let made = ddb_make_extension(issuer, certificate, number, text) else { throw .openSSL("invalid certificate extension \(text)") }
         defer { X509_EXTENSION_free(made) }
         X509_add_ext(certificate, made, -1)

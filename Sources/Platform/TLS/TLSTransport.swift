@@ -1,7 +1,6 @@
 import COpenSSL
 import EventLoop
 import Glibc
-import NodeConfig
 
 /// The TLS state of one connection. OpenSSL reads and writes memory buffers instead of the socket.
 final class TLSTransport: Transport {
@@ -35,7 +34,9 @@ final class TLSTransport: Transport {
 
     // MARK: Transport
 
-    func beginHandshake(into wire: inout [UInt8]) throws(TransportError) { try capturingOutput(into: &wire) { () throws(TransportError) in try continueHandshake() } }
+    func beginHandshake(into wire: inout [UInt8]) throws(TransportError) {
+        try capturingOutput(into: &wire) { () throws(TransportError) in try continueHandshake() }
+    }
 
     func decrypt(_ bytes: UnsafeRawBufferPointer, into room: UnsafeMutableRawBufferPointer, answering wire: inout [UInt8]) throws(TransportError)
         -> DecryptedBytes

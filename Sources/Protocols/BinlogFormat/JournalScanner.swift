@@ -107,7 +107,9 @@ package struct JournalScanner: Sendable {
         guard fillPrefix(&rest, upTo: EventHeader.byteCount), let header = eventPrefix.withUnsafeBytes({ EventHeader($0) }) else { return }
         try header.checkLength()
         if summary.formatDescription == nil, header.type != .formatDescription { throw .noFormatDescription }
-        if [.formatDescription, .gtidList].contains(header.type), header.eventBytes > Self.prefixBytesMax { throw .tooLarge(bytes: header.eventBytes) }
+        if [.formatDescription, .gtidList].contains(header.type), header.eventBytes > Self.prefixBytesMax {
+            throw .tooLarge(bytes: header.eventBytes)
+        }
         checksumVerifier = EventChecksumVerifier(eventBytes: header.eventBytes)
         eventPrefix.withUnsafeBytes { checksumVerifier.update($0, checksum) }
         self.header = header

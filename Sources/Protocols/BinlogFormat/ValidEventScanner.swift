@@ -17,7 +17,9 @@ package struct ValidEventScanner: Sendable {
 
     private func startsWithValidEvent(_ bytes: UnsafeRawBufferPointer) -> Bool {
         // Check the type first, because that rejects most offsets.
-        guard bytes.count >= EventHeader.byteCount + checksumBytes, Self.isKnownEventType(bytes[4]), let header = EventHeader(bytes) else { return false }
+        guard bytes.count >= EventHeader.byteCount + checksumBytes, Self.isKnownEventType(bytes[4]), let header = EventHeader(bytes) else {
+            return false
+        }
         guard (EventHeader.byteCount + checksumBytes...Self.eventBytesMax).contains(header.eventBytes), header.eventBytes <= bytes.count else {
             return false
         }

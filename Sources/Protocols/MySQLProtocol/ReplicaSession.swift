@@ -114,7 +114,8 @@ package struct ReplicaSession: Sendable {
         case .idle: preconditionFailure("started() comes first")
         case .closed: return []
         case .greeted: return requireSequence(sequence, 1) { $0.receivedHandshake(payload) }
-        case .authSwitchRequested(let user): return requireSequence(sequence, 3) { $0.authenticate(user: user, response: [UInt8](payload), sequence: 4) }
+        case .authSwitchRequested(let user):
+            return requireSequence(sequence, 3) { $0.authenticate(user: user, response: [UInt8](payload), sequence: 4) }
         case .acceptingCommands: return requireSequence(sequence, 0) { $0.receivedCommand(payload, now: now) }
         case .dumping: return receivedWhileDumping(payload)
         }
@@ -256,7 +257,9 @@ package struct ReplicaSession: Sendable {
         }
     }
 
-    private static func sendUnknownVariableError(_ name: String) -> Action { sendError(1193, "HY000", "Unknown system variable '\(name.prefix(80))'") }
+    private static func sendUnknownVariableError(_ name: String) -> Action {
+        sendError(1193, "HY000", "Unknown system variable '\(name.prefix(80))'")
+    }
 
     private static func sendRow(_ columns: [String], _ values: [String?]) -> Action { sendRows(columns, [values.map { $0.map { Array($0.utf8) } }]) }
 

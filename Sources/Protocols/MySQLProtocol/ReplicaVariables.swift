@@ -1,5 +1,3 @@
-import ClusterModel
-
 /// The user variables that a replica sets and reads, like any other client, before it requests the binlog.
 package struct ReplicaVariables: Sendable {
     /// The variables that control a dump. All others are left to the database.
@@ -29,7 +27,8 @@ package struct ReplicaVariables: Sendable {
             guard assignments.allSatisfy({ Self.dumpVariableNames.contains($0.name) }) else { return nil }
             for assignment in assignments { values[assignment.name] = .some(value(of: assignment.value)) }
             return .ok
-        case .select(.userVariable(let name), let column) where Self.dumpVariableNames.contains(name): return .value(column: column, values[name] ?? nil)
+        case .select(.userVariable(let name), let column) where Self.dumpVariableNames.contains(name):
+            return .value(column: column, values[name] ?? nil)
         case .select(.systemVariable("rpl_semi_sync_master_enabled"), let column): return .value(column: column, "0")
         case .select, .showVariable, .unixTimestamp, .setNames, .unknown: return nil
         }

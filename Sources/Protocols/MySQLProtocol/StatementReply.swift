@@ -196,7 +196,8 @@ package struct StatementReply: Sendable {
         if first == 0xfe, payload.count < Packet.payloadBytesMax { return receivedOK(payload) }
         if first == 0xff { return receivedError(payload) }
         if case .fieldList = request { return .row }
-        return hasBinaryRows ? (first == 0 ? .row : .unintelligible) : RowFields.hasExactFieldCount(payload, count: columnCount) ? .row : .unintelligible
+        return hasBinaryRows
+            ? (first == 0 ? .row : .unintelligible) : RowFields.hasExactFieldCount(payload, count: columnCount) ? .row : .unintelligible
     }
 
     private mutating func receivedOK(_ payload: UnsafeRawBufferPointer) -> Step {
@@ -257,7 +258,8 @@ extension ColumnDefinition {
             // Extended metadata is present if the fixed fields parse correctly after it.
             var probe = extended
             let hasExtensions =
-                (try? probe.lengthEncodedString().count) == fixedFieldsBytes && (probe.unreadBytes.first == 0xfb || (try? probe.lengthEncodedString()) != nil)
+                (try? probe.lengthEncodedString().count) == fixedFieldsBytes
+                && (probe.unreadBytes.first == 0xfb || (try? probe.lengthEncodedString()) != nil)
             guard hasExtensions != isExtended else { return [UInt8](payload) }
             return payload[..<before] + (isExtended ? [0] : []) + (hasExtensions ? extended.unreadBytes : reader.unreadBytes)
         } catch {

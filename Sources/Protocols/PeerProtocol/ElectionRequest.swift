@@ -21,7 +21,8 @@ package enum ElectionRequest: Equatable, Sendable {
         switch self {
         case .vote(let request):
             [
-                "vote", "\(request.kind)", "\(request.epoch)", "\(request.logEnd.epoch)", "\(request.logEnd.sequence)", "\(request.configurationStamp.epoch)",
+                "vote", "\(request.kind)", "\(request.epoch)", "\(request.logEnd.epoch)", "\(request.logEnd.sequence)",
+                "\(request.configurationStamp.epoch)",
                 "\(request.configurationStamp.version)",
             ]
         case .timeoutNow(let epoch): ["timeout-now", "\(epoch)"]
@@ -100,7 +101,10 @@ extension VoteReply {
 extension PeerStatus {
     /// The wire format. A release without the `acknowledged` fields cannot parse the longer row, and treats the sender as unreachable.
     package var fields: [String?] {
-        ["standing", "\(id)", "\(epoch)", isLeader ? "leads" : hasLeader ? "follows" : "", logEnd.map { "\($0.epoch)" }, logEnd.map { "\($0.sequence)" }]
+        [
+            "standing", "\(id)", "\(epoch)", isLeader ? "leads" : hasLeader ? "follows" : "", logEnd.map { "\($0.epoch)" },
+            logEnd.map { "\($0.sequence)" },
+        ]
             + (acknowledgedLogEnd.map { ["\($0.epoch)", "\($0.sequence)"] } ?? [])
     }
 

@@ -32,7 +32,9 @@ package struct SessionKill: Equatable, Sendable {
     /// Only a session of this account may be killed. Nil allows any session.
     package let restrictedToUser: String?
 
-    package init(_ number: UInt32, isQuery: Bool, by user: String?) { (self.targetConnectionID, self.killsQueryOnly, self.restrictedToUser) = (number, isQuery, user) }
+    package init(_ number: UInt32, isQuery: Bool, by user: String?) {
+        (self.targetConnectionID, self.killsQueryOnly, self.restrictedToUser) = (number, isQuery, user)
+    }
 
     /// The node that the session's client is connected to.
     package var targetNodeID: UInt32 { targetConnectionID >> 23 & 0xff }

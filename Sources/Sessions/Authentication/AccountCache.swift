@@ -1,6 +1,4 @@
-import Digests
 import MariaDBConnector
-import NodeCore
 
 /// The authentication data of all database accounts with one user name, whatever their hosts.
 struct AccountEntries {

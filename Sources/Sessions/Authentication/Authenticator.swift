@@ -25,7 +25,9 @@ package final class Authenticator {
         _ node: NodeView, _ slots: ClientSlots, _ logins: any LoginService, pool: ConnectionPool, lookups: ControlConnection,
         rights: PrivilegeGeneration
     ) {
-        (self.node, self.clientSlots, self.loginService, self.pool, self.lookupConnection, self.privilegeGeneration) = (node, slots, logins, pool, lookups, rights)
+        (self.node, self.clientSlots, self.loginService, self.pool, self.lookupConnection, self.privilegeGeneration) = (
+            node, slots, logins, pool, lookups, rights
+        )
         relayedLogins = RelayedLogins(node.loop)
     }
 
@@ -50,7 +52,9 @@ package final class Authenticator {
 
     /// Adds the password hash to the account if the client's response is right, and the TLS parameters if the account requires TLS.
     /// Without the hash, the database must challenge the client itself.
-    func completeCredentials(_ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void) {
+    func completeCredentials(
+        _ account: DatabaseAccount, _ response: NativePasswordResponse?, _ agreement: NegotiatedTLS?, done: @escaping (DatabaseAccount) -> Void
+    ) {
         let response = response.flatMap { $0.answer.isEmpty ? nil : $0 }
         guard response != nil || agreement != nil else { return done(account) }
         func completed(by entries: AccountEntries) -> DatabaseAccount {
@@ -58,7 +62,9 @@ package final class Authenticator {
             if entries.requiresTLS { account.negotiatedTLS = agreement }
             return response?.passwordHash(by: entries.passwordHashes).map(account.with(passwordHash:)) ?? account
         }
-        if let known = accountCache.cachedEntries(account.user, age: privilegeGeneration.value).map(completed), known.passwordHash != nil { return done(known) }
+        if let known = accountCache.cachedEntries(account.user, age: privilegeGeneration.value).map(completed), known.passwordHash != nil {
+            return done(known)
+        }
         findEntries(of: account.user) { done($0.map(completed) ?? account) }
     }
 

@@ -165,7 +165,9 @@ package final class ClientIdentity {
             logins.logIn(clientNumber, as: account, from: host, hasFailed: hasFailedLogin, done: $0)
         } done: { [self] (result: Result<DatabaseError?, PoolError>) in
             guard isConnected else { return }
-            if case .failure(.databaseDown) = result, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) { return scheduleRetry(again) }
+            if case .failure(.databaseDown) = result, node.facts.hasServedClients, mayWaitForDatabase(until: deadlineMs) {
+                return scheduleRetry(again)
+            }
             isLoggingIn = false
             switch result {
             case .success:

@@ -1,7 +1,5 @@
 import CSystem
-import EventLoop
 import Glibc
-import NodeCore
 package import SystemIO
 
 /// The file descriptors that are reserved for the node's peer links, database connections and files.

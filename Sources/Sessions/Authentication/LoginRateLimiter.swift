@@ -1,5 +1,4 @@
 import EventLoop
-import NodeCore
 
 /// Rate-limits wrong passwords by client address, however many connections the address has.
 ///
@@ -24,7 +23,9 @@ struct LoginRateLimiter {
 
         var hasWaitingLogins: Bool { !waitingFirstAttempts.isEmpty || !waitingRetries.isEmpty }
 
-        func isIdle(_ nowMs: Int) -> Bool { !hasWaitingLogins && debtPaidAtMs <= nowMs && (wrongPasswordCount == 0 || lastWrongPasswordMs < nowMs - failureRetentionMs) }
+        func isIdle(_ nowMs: Int) -> Bool {
+            !hasWaitingLogins && debtPaidAtMs <= nowMs && (wrongPasswordCount == 0 || lastWrongPasswordMs < nowMs - failureRetentionMs)
+        }
 
         mutating func admitLogins(_ nowMs: Int) -> [UInt64] {
             var going: [UInt64] = []
@@ -93,7 +94,9 @@ struct LoginRateLimiter {
 
     /// Returns the addresses that are guessing passwords, sorted by most failures first.
     func guessingAddresses(nowMs: Int) -> [(host: PeerHost, wrong: Int)] {
-        addressStates.filter { $0.value.wrongPasswordCount >= Self.guessingThreshold && $0.value.lastWrongPasswordMs >= nowMs - Self.failureRetentionMs }
-            .map { (host: $0.key, wrong: $0.value.wrongPasswordCount) }.sorted { $0.wrong > $1.wrong }
+        addressStates.filter {
+            $0.value.wrongPasswordCount >= Self.guessingThreshold && $0.value.lastWrongPasswordMs >= nowMs - Self.failureRetentionMs
+        }
+        .map { (host: $0.key, wrong: $0.value.wrongPasswordCount) }.sorted { $0.wrong > $1.wrong }
     }
 }

@@ -1,6 +1,5 @@
 package import EventLoop
 package import MariaDBConnector
-import NodeCore
 
 /// Detects privilege changes that make pooled connections outdated. MariaDB binds global privileges and roles to a connection when it is
 /// opened, and database privileges when the database is selected.

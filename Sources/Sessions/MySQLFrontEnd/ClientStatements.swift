@@ -1,4 +1,3 @@
-import MariaDBConnector
 import MySQLProtocol
 
 /// A client's prepared statement. Its text is stored, so that it can be prepared again on whichever connection executes it.

@@ -45,7 +45,9 @@ final class CompressedStream: IterationEndWork {
     /// The buffered size of an incomplete frame.
     var bufferedInputBytes: Int { inputBuffer.count }
 
-    private func readLengthField(at offset: Int) -> Int { Int(inputBuffer[offset]) | Int(inputBuffer[offset + 1]) << 8 | Int(inputBuffer[offset + 2]) << 16 }
+    private func readLengthField(at offset: Int) -> Int {
+        Int(inputBuffer[offset]) | Int(inputBuffer[offset + 1]) << 8 | Int(inputBuffer[offset + 2]) << 16
+    }
 
     // MARK: To the client
 

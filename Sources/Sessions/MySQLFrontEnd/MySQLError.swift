@@ -15,7 +15,8 @@ struct MySQLError {
         case .node(let word):
             let kind = error.isRolledBack ? .deadlock : Kind(word)
             packet = ERRPacket(
-                code: kind.number, state: kind.sqlState, message: "\(word.rawValue): \(error.isRolledBack ? Self.rolledBackMessage : error.messageText)")
+                code: kind.number, state: kind.sqlState,
+                message: "\(word.rawValue): \(error.isRolledBack ? Self.rolledBackMessage : error.messageText)")
             endsConnection = kind == .connectionKilled
         }
     }

@@ -18,7 +18,9 @@ extension MySQLFrontEnd {
     func readHandshakeResponse() {
         guard packetReader.allocatedBytes <= 4 * Self.loginPacketBytesMax else { return channel.close() }
         do {
-            guard let (result, sequence) = try packetReader.next({ payload, sequence in (Result { try HandshakeResponse(payload: payload) }, sequence) })
+            guard
+                let (result, sequence) = try packetReader.next({ payload, sequence in (Result { try HandshakeResponse(payload: payload) }, sequence) }
+                )
             else { return }
             let response = try result.get()
             if response.isSSLRequest, channel.transport == nil, let transport = service.environment.sharedState.encryption.makeIncomingTransport() {
@@ -31,7 +33,8 @@ extension MySQLFrontEnd {
                 ReplyError(
                     number: 1043, state: "08S01",
                     message: Array(
-                        "Bad handshake: this port speaks MariaDB's own protocol; the text protocol is at \(service.environment.node.advertisedAddress)".utf8)),
+                        "Bad handshake: this port speaks MariaDB's own protocol; the text protocol is at \(service.environment.node.advertisedAddress)"
+                            .utf8)),
                 sequence: 2)
         }
     }
@@ -57,7 +60,9 @@ extension MySQLFrontEnd {
         message: Array(#"Access denied: this node takes clients by TLS alone (tls.clients is "require"); connect with TLS"#.utf8))
 
     private func logIn(_ response: HandshakeResponse, _ sequence: UInt8) {
-        guard service.environment.sharedState.encryption.meetsTLSRequirement(channel) else { return refuse(Self.tlsRequiredError, sequence: sequence &+ 1) }
+        guard service.environment.sharedState.encryption.meetsTLSRequirement(channel) else {
+            return refuse(Self.tlsRequiredError, sequence: sequence &+ 1)
+        }
         replies.capabilities = response.capabilities.intersection(ServerCapabilities.capabilities)
         guard service.environment.settings.authentication == .accounts else {
             guard response.authResponse.isEmpty else { return refuse(Self.unexpectedPasswordError, sequence: sequence &+ 1) }
@@ -117,7 +122,9 @@ extension MySQLFrontEnd {
     ///
     /// Source: https://github.com/mariadb-corporation/mariadb-connector-c, `run_plugin_auth`
     private func certificateProof() -> [UInt8] {
-        guard let fingerprint = channel.transport?.localCertificateHash, let hash = session.verifiedCredential, let salt = salts.last else { return [] }
+        guard let fingerprint = channel.transport?.localCertificateHash, let hash = session.verifiedCredential, let salt = salts.last else {
+            return []
+        }
         return [1] + Array(Digests.hex(Digests.sha256(hash + salt + fingerprint)).uppercased().utf8)
     }
 
@@ -145,7 +152,9 @@ extension MySQLFrontEnd {
         let (change, capabilities) = (pendingUserChanges.removeFirst(), replies.capabilities)
         let collation = change.collation ?? 45
         channel.resumeReading()
-        authenticate(change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), Self.loginOptions(capabilities, collation), sequence: 0) {
+        authenticate(
+            change.user, change.attributes, nativeAnswer(change.authResponse, change.plugin), Self.loginOptions(capabilities, collation), sequence: 0
+        ) {
             [self] error, sequence in
             if let error {
                 failedUserChangeCount += 1

@@ -2,12 +2,10 @@ import Authentication
 import ClusterModel
 import Digests
 import EventLoop
-import MariaDBConnector
 import MySQLProtocol
 import NodeConfig
 import NodeLogging
 import SessionRuntime
-import SystemIO
 import TLS
 import TextProtocol
 
@@ -139,7 +137,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         }
     }
 
-    func enqueue(_ request: ClientRequest, _ shape: ReplyEncoding = .result) { queuedRequests.append((request, shape.withFirstSequence(at: replySequence))) }
+    func enqueue(_ request: ClientRequest, _ shape: ReplyEncoding = .result) {
+        queuedRequests.append((request, shape.withFirstSequence(at: replySequence)))
+    }
     private func enqueue(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { enqueue(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
     func refuse(_ number: UInt16, _ state: String, _ message: String) {
         enqueue(.malformed(ReplyError(number: number, state: state, message: Array(message.utf8))))
@@ -220,7 +220,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     }
 
     private func startBinlogStream(_ dump: [UInt8]) {
-        guard replies.hasNoPendingReplies, let feed = ReplicaFeed(channel, session, replicaVariables, registration: replicaRegistration?.command, dump: dump) else {
+        guard replies.hasNoPendingReplies,
+            let feed = ReplicaFeed(channel, session, replicaVariables, registration: replicaRegistration?.command, dump: dump)
+        else {
             return refuse(1236, "HY000", "this node's binlog can't be read now; try again shortly")
         }
         state = .streamingBinlog(feed)

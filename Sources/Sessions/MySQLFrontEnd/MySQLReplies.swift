@@ -66,9 +66,13 @@ final class MySQLReplies: ReplySink {
 
     private func endReply() {
         sendsRowsDirectly = false
-        (hasBegunReply, isInResultSet, isWithinRow, needsColumnsEOF, heldFirstRow, firstValue, lastNodeError) = (false, false, false, false, nil, [], nil)
+        (hasBegunReply, isInResultSet, isWithinRow, needsColumnsEOF, heldFirstRow, firstValue, lastNodeError) = (
+            false, false, false, false, nil, [], nil
+        )
         guard !pendingEncodings.isEmpty else { return }
-        if pendingEncodings.removeFirst().closesOnError, compression == nil, capabilities.contains(.compression) { compression = CompressedStream(channel) }
+        if pendingEncodings.removeFirst().closesOnError, compression == nil, capabilities.contains(.compression) {
+            compression = CompressedStream(channel)
+        }
     }
 
     func send(_ payload: [UInt8]) { payload.withUnsafeBytes { send($0) } }

@@ -1,5 +1,3 @@
-import MySQLProtocol
-
 /// How the reply to one request is written.
 struct ReplyEncoding {
     enum Kind {

@@ -3,7 +3,9 @@ import StatementGate
 
 /// Filters session state changes by the client's `session_track_*` settings, as a server would.
 struct SessionTracking {
-    private static let defaultVariables: Set<String> = ["autocommit", "character_set_client", "character_set_connection", "character_set_results", "time_zone"]
+    private static let defaultVariables: Set<String> = [
+        "autocommit", "character_set_client", "character_set_connection", "character_set_results", "time_zone",
+    ]
 
     private var trackedVariables = TrackingSettings.Variables.serverDefault
     private var tracksSchema = true

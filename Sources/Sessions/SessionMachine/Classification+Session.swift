@@ -21,7 +21,9 @@ extension Classification {
     var writesOrControlsTransaction: Bool { isWrite || transactionVerb != nil }
 
     /// A function or a prepared statement may change data although the text looks like a query.
-    var mayChangeData: Bool { transactionVerb == nil && (isWrite || !sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared])) }
+    var mayChangeData: Bool {
+        transactionVerb == nil && (isWrite || !sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared]))
+    }
 
     /// Whether the statement may commit. Such a statement may wait for a quorum, and must not be interrupted.
     package var mayCommit: Bool {
@@ -30,7 +32,8 @@ extension Classification {
 
     /// Whether the reply may reveal data without waiting for a commit, as the reply of a read or a procedure does.
     var mayReturnData: Bool {
-        transactionVerb == nil && (!classes.isSubset(of: Self.classesWithoutRows) || !sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]))
+        transactionVerb == nil
+            && (!classes.isSubset(of: Self.classesWithoutRows) || !sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]))
     }
 
     /// A routine call that names a user variable counts too, because a routine may assign its arguments.

@@ -16,7 +16,9 @@ package enum NodeQuery: Equatable {
     /// Returns the column name if the statement reads only `@@last_gtid`.
     static func lastGTIDColumn(_ statement: Statement) -> String? {
         let sql = statement.sql
-        guard statement.classification.sessionFacts.contains(.readsLastGTID), sql.count < 40, !sql.dropLast().contains(UInt8(ascii: ";")) else { return nil }
+        guard statement.classification.sessionFacts.contains(.readsLastGTID), sql.count < 40, !sql.dropLast().contains(UInt8(ascii: ";")) else {
+            return nil
+        }
         return ["SELECT @@LAST_GTID": "@@last_gtid", "SELECT @@SESSION.LAST_GTID": "@@session.last_gtid"][SQLText.firstWords(3, of: sql)]
     }
 

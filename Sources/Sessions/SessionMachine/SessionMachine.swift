@@ -93,7 +93,8 @@ package struct SessionMachine {
         _ sql: [UInt8], _ form: StatementForm, number: UInt64, hasLocalCursor: Bool = false, _ context: SessionContext
     ) -> [Action] {
         guard case .idle = phase else { return [] }
-        request = Request(sql: sql, form: form, number: number, masterWaitDeadlineMs: context.nowMs + context.node.masterWaitMs, hasLocalCursor: hasLocalCursor)
+        request = Request(
+            sql: sql, form: form, number: number, masterWaitDeadlineMs: context.nowMs + context.node.masterWaitMs, hasLocalCursor: hasLocalCursor)
         if form.executesStatement { request.transactionID = state.transactionIDs.takeNextID() }
         return attemptStatement(context)
     }
@@ -227,7 +228,8 @@ package struct SessionMachine {
     /// A forwarded session waits only during a switchover or after the local database refused it. Otherwise its slave finds the new master.
     private mutating func backOff(_ context: SessionContext, wasRefusedLocally: Bool = false) -> [Action]? {
         let node = context.node
-        guard context.nowMs < request.masterWaitDeadlineMs, !node.isStopping, node.hasEverBeenReady, !state.isForwarded || node.delaysNewWrites || wasRefusedLocally
+        guard context.nowMs < request.masterWaitDeadlineMs, !node.isStopping, node.hasEverBeenReady,
+            !state.isForwarded || node.delaysNewWrites || wasRefusedLocally
         else { return nil }
         (phase, request.isFirstAttempt, request.modeBeforeSetting) = (.backingOff, false, nil)
         return [.backOff(milliseconds: Self.backoffMs)]
@@ -236,7 +238,8 @@ package struct SessionMachine {
     private mutating func fetchFromCursor(_ cursor: StatementCursor, _ context: SessionContext) -> [Action] {
         let statement = Statement([], .withoutEffects, form: request.form)
         if state.local.pins.contains(.cursors), request.hasLocalCursor { return runLocally(statement, context) }
-        return context.node.role == .slave && state.forwarding.session.pins.contains(.cursors) ? forwardToMaster(statement) : replyWithError(.noCursor(cursor.statementID))
+        return context.node.role == .slave && state.forwarding.session.pins.contains(.cursors)
+            ? forwardToMaster(statement) : replyWithError(.noCursor(cursor.statementID))
     }
 
     private mutating func admitStatement(_ verdict: GateVerdict, _ context: SessionContext) -> [Action] {
@@ -255,7 +258,9 @@ package struct SessionMachine {
         case nil: break
         }
         if let query = state.nodeQuery(statement) { return reply(.answerFromNode(query)) }
-        if request.isFirstAttempt, let error = state.checkTransactionID(request.transactionID, statement.classification, role: context.node.role) { return replyWithError(error) }
+        if request.isFirstAttempt, let error = state.checkTransactionID(request.transactionID, statement.classification, role: context.node.role) {
+            return replyWithError(error)
+        }
         // Check for a kill only after recording the ID. The rest of a killed statement's transaction is then refused, not run without the ID.
         if isKilled(statement) { return replyWithError(.interrupted) }
         let adjustments = state.applyDefaultAutocommit(before: statement, context)
@@ -319,7 +324,10 @@ package struct SessionMachine {
     /// Runs a statement locally once the local data is as recent as the session's consistency level requires.
     private mutating func runConsistentRead(_ statement: Statement, _ context: SessionContext) -> [Action] {
         let roleChanges = context.node.roleChangeCount
-        guard let position = readPolicy.requiredPosition(forRequest: request.number, lastWrite: state.forwarding.session.lastWritePosition, roleChanges: roleChanges) else {
+        guard
+            let position = readPolicy.requiredPosition(
+                forRequest: request.number, lastWrite: state.forwarding.session.lastWritePosition, roleChanges: roleChanges)
+        else {
             phase = .confirmingLeadership(statement, lastRequest: context.lastRequestNumber, roleChanges: roleChanges)
             return [.confirmPosition]
         }
@@ -344,7 +352,8 @@ package struct SessionMachine {
         let statement = statement.form.isPreparation ? Statement(statement.sql, .withoutEffects, form: .preparation) : statement
         var execution = Execution(statement: statement, location: .local, unknownTableError: request.unknownTableError.take())
         do throws(ReplyError) {
-            execution.transactionIDPlan = try state.prepareLocalExecution(statement.classification, id: request.transactionID, role: context.node.role)
+            execution.transactionIDPlan = try state.prepareLocalExecution(
+                statement.classification, id: request.transactionID, role: context.node.role)
         } catch {
             return replyWithError(error)
         }
@@ -363,7 +372,8 @@ package struct SessionMachine {
         case .succeeded:
             state.recordLocalSuccess(statement, role: context.node.role)
             if let before = request.modeBeforeSetting, !statement.form.isPreparation {
-                state.forwarding.recordSetStatement(statement.sql, newMode: context.connection.lexicalMode == before ? nil : context.connection.lexicalMode)
+                state.forwarding.recordSetStatement(
+                    statement.sql, newMode: context.connection.lexicalMode == before ? nil : context.connection.lexicalMode)
             }
             return reply(.alreadyWritten)
         case .failed(let code): (refusal, ending) = (code, .alreadyWritten)
@@ -396,8 +406,10 @@ package struct SessionMachine {
         case .succeeded, .failed: reply(.alreadyWritten)
         case .rejected(let error): replyWithError(error)
         case .masterUnreachable(let reason): replyWithError(.masterUnreachable(reason, servesReads: context.node.servesReads))
-        case .connectionLost, .commitInDoubt: state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
-        case .stateLost: state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
+        case .connectionLost, .commitInDoubt:
+            state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterConnectionLost)
+        case .stateLost:
+            state.isRollbackDoneByLoss(statement.classification) ? replyWithOK(at: context.appliedPosition) : replyWithError(.masterStateLost)
         }
     }
 

@@ -8,7 +8,9 @@ package final class Statement: Sendable {
     package let classification: Classification
     package let form: StatementForm
 
-    package init(_ sql: [UInt8], _ kind: Classification, form: StatementForm = .text) { (self.sql, self.classification, self.form) = (sql, kind, form) }
+    package init(_ sql: [UInt8], _ kind: Classification, form: StatementForm = .text) {
+        (self.sql, self.classification, self.form) = (sql, kind, form)
+    }
 
     package static let autocommitOffSQL: [UInt8] = Array("SET autocommit=0".utf8)
 

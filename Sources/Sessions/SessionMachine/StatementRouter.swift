@@ -94,7 +94,8 @@ extension SessionFacts {
     /// Statements with these facts run on the master, because they create or use state that a later write may need. User variables are set
     /// only there, because an expression such as UUID() would give each node a different value.
     fileprivate static let needsMaster: SessionFacts = [
-        .setsUserVariable, .assignsUserVariable, .temporaryTable, .preparesStatement, .executesPrepared, .deallocatesStatement, .locksTables, .unlocksTables,
+        .setsUserVariable, .assignsUserVariable, .temporaryTable, .preparesStatement, .executesPrepared, .deallocatesStatement, .locksTables,
+        .unlocksTables,
         .advisoryLock, .opensHandler, .callsRoutine,
     ]
     fileprivate static let readsLastValues: SessionFacts = [.readsLastInsertID, .readsLastSequenceValue, .readsLastGTID]

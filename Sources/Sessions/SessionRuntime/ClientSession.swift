@@ -139,7 +139,8 @@ package final class ClientSession: IterationEndWork {
     }
 
     package func registerAsReplica(serverID: UInt32) {
-        environment.sharedState.replicas.register(identity.clientNumber, StockReplica(serverID: serverID, address: identity.remoteAddress ?? "127.0.0.1"))
+        environment.sharedState.replicas.register(
+            identity.clientNumber, StockReplica(serverID: serverID, address: identity.remoteAddress ?? "127.0.0.1"))
         readsBinlog = true
     }
 
@@ -192,7 +193,8 @@ package final class ClientSession: IterationEndWork {
 
     private func perform(_ request: ClientRequest) {
         switch request {
-        case .statement(let sql, let form): identity.maySendRequests ? statementDriver.run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
+        case .statement(let sql, let form):
+            identity.maySendRequests ? statementDriver.run(sql, form, number: pipeline.lastBegunNumber) : answer(.authRequired)
         case .command(let command):
             if case .admin(.verify) = command { isVerifying = true }
             SessionCommands(scope: scope, statementDriver: statementDriver, session: self).perform(command)
@@ -205,7 +207,9 @@ package final class ClientSession: IterationEndWork {
         case .logIn(let login):
             guard !identity.isLoginOverdue else { return disconnect(with: .loginTimedOut) }
             logOut()
-            identity.logIn(login, secrets: environment.sharedState.encryption.validSecrets) { [self] in answer($0, or: [.text("user", login.account.user)]) }
+            identity.logIn(login, secrets: environment.sharedState.encryption.validSecrets) { [self] in
+                answer($0, or: [.text("user", login.account.user)])
+            }
         case .logInAgain:
             logOut(mayReturn: true)
             client?.beginChangeOfUser()
@@ -258,7 +262,9 @@ package final class ClientSession: IterationEndWork {
     func activeConnectionID(endingReaderAfterMs idleMs: Int) -> UInt? {
         let connection = statementDriver.localExecutor.connection
         var isActive: Bool { scope.machine.isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
-        if isActive, isIdle, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten, connection.pinnedConnection?.needsReset == false {
+        if isActive, isIdle, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
+            connection.pinnedConnection?.needsReset == false
+        {
             connection.pinnedConnection?.close()
         }
         return isActive ? connection.currentConnection?.connectionID ?? 0 : nil
@@ -273,7 +279,8 @@ package final class ClientSession: IterationEndWork {
         let address = identity.account?.clientHost ?? identity.remoteAddress ?? "local"
         let state: SessionRow.State =
             !identity.maySendRequests ? .loggingIn : readsBinlog ? .replica : !isIdle ? .running : scope.state.inTransaction ? .inTransaction : .idle
-        let wait = client?.repliesUnreadSinceMs != nil ? "its client, to read the reply" : isVerifying ? "its verification" : statementDriver.waitDescription
+        let wait =
+            client?.repliesUnreadSinceMs != nil ? "its client, to read the reply" : isVerifying ? "its verification" : statementDriver.waitDescription
         return SessionRow(
             sessionID: connectionID, user: identity.account?.user, clientAddress: forwardingSlave.map { "\(address) through node \($0)" } ?? address,
             database: database.map { String(decoding: $0, as: UTF8.self) }, connectedForMs: nowMs - connectedAtMs, state: state,

@@ -102,7 +102,8 @@ struct SessionCommands {
                 $1($0.wasRolledBack(position))
             } done: { wasRolledBack in
                 let message = "there is another transaction in the place of \(position): that one was rolled back when the master changed"
-                session.answer(wasRolledBack ? ReplyError(.waitTimeout, message) : nil, or: [.text("gtid", environment.appliedPosition.value.description)])
+                session.answer(
+                    wasRolledBack ? ReplyError(.waitTimeout, message) : nil, or: [.text("gtid", environment.appliedPosition.value.description)])
             }
         }
     }

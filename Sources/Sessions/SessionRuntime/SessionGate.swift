@@ -29,7 +29,8 @@ struct SessionGate {
             verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master) == nil
         } else if let otherMode {
             let other = classifyText(sql, form, otherMode)
-            verdict.resultInMasterMode = refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
+            verdict.resultInMasterMode =
+                refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
         }
         return (verdict, mode)
     }
@@ -73,7 +74,8 @@ struct SessionGate {
 
     private var gateOptions: GateOptions {
         var options = GateOptions(
-            multiStatements: environment.settings.session.allowsMultiStatements, files: environment.settings.session.allowsFileAccess && environment.role == .master,
+            multiStatements: environment.settings.session.allowsMultiStatements,
+            files: environment.settings.session.allowsFileAccess && environment.role == .master,
             sharesAccount: scope.identity.account == nil, values: environment.defaults.variableDefaults)
         options.isInSystemDatabase = scope.localState.database == SystemTables.databaseName
         return options

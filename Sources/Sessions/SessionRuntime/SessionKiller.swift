@@ -27,7 +27,9 @@ struct SessionKiller {
                 // ER_CONNECTION_KILLED, after which the front end closes.
                 return done(ReplyError(number: 1927, state: "70100", message: Array("Connection was killed".utf8)))
             }
-            if let id = UInt32(exactly: number), id >= SessionKill.firstSessionID { return perform(makeKillRequest(id, isQuery), isAudited: false, done) }
+            if let id = UInt32(exactly: number), id >= SessionKill.firstSessionID {
+                return perform(makeKillRequest(id, isQuery), isAudited: false, done)
+            }
         }
         // The kill is always SOFT, because a hard kill would make a waiting commit complete without its quorum.
         let sql = "KILL SOFT \(text)"
@@ -57,10 +59,16 @@ struct SessionKiller {
                 done(nil)
             case .unknown: done(ReplyError(number: 1094, state: "HY000", message: Array("Unknown thread id: \(kill.targetConnectionID)".utf8)))
             case .unanswered:
-                done(ReplyError(.notReady, "node \(kill.targetNodeID), which has session \(kill.targetConnectionID), does not answer: the session may go on"))
+                done(
+                    ReplyError(
+                        .notReady, "node \(kill.targetNodeID), which has session \(kill.targetConnectionID), does not answer: the session may go on"))
             case .foreign:
                 Privilege.killOtherSessions.check(identity) { refusal in
-                    if let refusal { done(refusal) } else { perform(SessionKill(kill.targetConnectionID, isQuery: kill.killsQueryOnly, by: nil), isAudited: true, done) }
+                    if let refusal {
+                        done(refusal)
+                    } else {
+                        perform(SessionKill(kill.targetConnectionID, isQuery: kill.killsQueryOnly, by: nil), isAudited: true, done)
+                    }
                 }
             }
         }

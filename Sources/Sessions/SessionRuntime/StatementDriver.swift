@@ -38,7 +38,8 @@ final class StatementDriver {
 
     private var context: SessionContext {
         SessionContext(
-            node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value, lastRequest: pipeline?.lastRequestNumber ?? 0,
+            node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value,
+            lastRequest: pipeline?.lastRequestNumber ?? 0,
             nowMs: EventLoop.nowMs())
     }
 
@@ -60,7 +61,8 @@ final class StatementDriver {
 
     func run(_ sql: [UInt8], _ form: StatementForm, number: UInt64) {
         if form.executesStatement { scope.replies.currentStatement = MeasuredStatement(sql) }
-        let hasCursor = if case .fetch(let cursor) = form { localExecutor.connection.pinnedConnection?.hasCursor(cursor.statementID) == true } else { false }
+        let hasCursor =
+            if case .fetch(let cursor) = form { localExecutor.connection.pinnedConnection?.hasCursor(cursor.statementID) == true } else { false }
         perform(scope.machine.statementReceived(sql, form, number: number, hasLocalCursor: hasCursor, context))
     }
 
@@ -80,8 +82,10 @@ final class StatementDriver {
             environment.callDelegate({ $0.confirmedPosition($1) }, done: { [self] in perform(scope.machine.positionConfirmed($0, context)) })
         case .awaitPosition(let position, let timeoutMs):
             wait(for: position, milliseconds: timeoutMs) { [self] in perform(scope.machine.positionWaitEnded(isReached: $0, context)) }
-        case .measureStaleness: environment.callDelegate({ $1($0.stalenessMs) }, done: { [self] in perform(scope.machine.stalenessMeasured($0, context)) })
-        case .explainUnavailability: environment.callDelegate({ $1($0.notReady) }, done: { [self] in perform(scope.machine.unavailabilityExplained($0)) })
+        case .measureStaleness:
+            environment.callDelegate({ $1($0.stalenessMs) }, done: { [self] in perform(scope.machine.stalenessMeasured($0, context)) })
+        case .explainUnavailability:
+            environment.callDelegate({ $1($0.notReady) }, done: { [self] in perform(scope.machine.unavailabilityExplained($0)) })
         case .checkSyntax(let sql): localExecutor.checkSyntax(sql) { [self] in perform(scope.machine.syntaxChecked(serverError: $0, $1, context)) }
         case .execute(let execution):
             scope.replies.willExecute(execution, environment)
@@ -106,7 +110,8 @@ final class StatementDriver {
         case .answerFromNode(.lastGTID(let column, let gtid)): replies.writeTable([column], [[gtid?.description ?? ""]])
         case .answerFromNode(.tlsCipher): replies.writeTable(["Variable_name", "Value"], [["Ssl_cipher", tls.negotiatedTLS?.cipher]])
         case .answerFromNode(.tlsVersion): replies.writeTable(["Variable_name", "Value"], [["Ssl_version", tls.negotiatedTLS?.version]])
-        case .answerFromNode(.kill(let target)): return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.lastConnectionID, done: replyToKill)
+        case .answerFromNode(.kill(let target)):
+            return SessionKiller(scope: scope).kill(target, own: localExecutor.connection.lastConnectionID, done: replyToKill)
         }
         pipeline?.requestAnswered()
     }
@@ -117,10 +122,12 @@ final class StatementDriver {
     private func takeNextRead(if isSuitable: (Classification) -> Bool) -> LocalStatement? {
         guard let (sql, number) = pipeline?.nextStatement, !environment.conditions.isStopping,
             // The leadership confirmation of the current read must cover the next read too.
-            scope.machine.readPolicy.requiredPosition(forRequest: number, lastWrite: .start, roleChanges: environment.conditions.roleChangeCount) != nil
+            scope.machine.readPolicy.requiredPosition(forRequest: number, lastWrite: .start, roleChanges: environment.conditions.roleChangeCount)
+                != nil
         else { return nil }
         let (verdict, mode) = gate.verdict(on: sql, .text)
-        guard verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement, isSuitable(statement.classification) else { return nil }
+        guard verdict.refusal == nil, verdict.resultInMasterMode == nil, let statement = verdict.statement, isSuitable(statement.classification)
+        else { return nil }
         pipeline?.beginNextStatement()
         var measured = MeasuredStatement(sql)
         measured.setClassification(as: statement.classification, in: mode)

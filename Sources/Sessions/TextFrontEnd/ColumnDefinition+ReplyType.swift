@@ -1,5 +1,4 @@
 import MySQLProtocol
-import NodeCore
 import TextProtocol
 
 extension ColumnDefinition {

@@ -43,7 +43,9 @@ package struct TextAcceptor {
             } else {
                 let newcomer = UnidentifiedConnection(self, channel, lacks: isReserved ? .descriptors : .clientSlots)
                 try channel.start(newcomer)
-                service.unidentifiedConnections.register(newcomer, of: PeerHost(of: descriptor), slotsMax: service.environment.sharedState.slots.unidentifiedPerLoopMax) {
+                service.unidentifiedConnections.register(
+                    newcomer, of: PeerHost(of: descriptor), slotsMax: service.environment.sharedState.slots.unidentifiedPerLoopMax
+                ) {
                     [unowned newcomer] _ in
                     newcomer.rejectConnection()
                 }
@@ -107,7 +109,9 @@ private final class UnidentifiedConnection: ChannelHandler {
 
     func received(_ new: UnsafeRawBufferPointer) {
         receivedBytes.append(contentsOf: new)
-        guard Self.nodeCommandPrefixes.contains(where: { receivedBytes.starts(with: $0.prefix(receivedBytes.count)) }) else { return rejectConnection() }
+        guard Self.nodeCommandPrefixes.contains(where: { receivedBytes.starts(with: $0.prefix(receivedBytes.count)) }) else {
+            return rejectConnection()
+        }
         guard receivedBytes.prefix(Self.lineBytesMax).contains(UInt8(ascii: "\n")) else {
             if receivedBytes.count > Self.lineBytesMax { rejectConnection() }
             return

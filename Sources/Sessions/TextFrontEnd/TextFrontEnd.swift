@@ -71,7 +71,9 @@ final class TextFrontEnd: ChannelHandler, FrontEnd {
 
     /// Returns a fatal error if the connection violates the TLS policy. On a client's first request, it also calls `authorizeByTransport`.
     private func enforceTLSPolicy(of request: Request) -> ClientRequest? {
-        if case .command(.forwarded) = request, !acceptor.service.environment.sharedState.encryption.allowsNodeConnection(channel) { return .fatal(.tlsRequiredForNodes) }
+        if case .command(.forwarded) = request, !acceptor.service.environment.sharedState.encryption.allowsNodeConnection(channel) {
+            return .fatal(.tlsRequiredForNodes)
+        }
         guard !hasReceivedRequest else { return nil }
         hasReceivedRequest = true
         guard request.isFromClient else { return nil }

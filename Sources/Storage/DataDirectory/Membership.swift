@@ -1,6 +1,5 @@
 package import ClusterModel
 package import Consensus
-import EventLoop
 import Glibc
 package import SystemIO
 

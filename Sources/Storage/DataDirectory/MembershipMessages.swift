@@ -1,6 +1,5 @@
 import ClusterModel
 package import Consensus
-import EventLoop
 
 /// An error for an unusable member list on this node's disk. Its description says what is wrong and what to do.
 package struct MembershipFileError: Error, CustomStringConvertible {

@@ -53,7 +53,8 @@ extension NodeDirectory.State {
             id.map { "id=\($0)" }, bootID.map { "boot=\($0)" }, inDoubtDDLAfter.map { "doubt=\($0)" }, "epoch=\(hardState.epoch)",
             hardState.votedFor.map { "vote=\($0)" }, wasMaster ? "wrote=yes" : nil, sentUnsyncedWrites ? "ahead=yes" : nil,
             othersMayElect ? "elects=yes" : nil,
-            inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil, hasMemberList ? "listed=yes" : nil, isRemoved ? "removed=yes" : nil,
+            inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil, hasMemberList ? "listed=yes" : nil,
+            isRemoved ? "removed=yes" : nil,
             yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" }, failoverPausedFor.map { "paused=\($0)" },
         ]
         return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
@@ -80,7 +81,8 @@ extension NodeDirectory.State {
         let role = try value("role") { NodeKind(rawValue: String($0)) }
         guard let uuid = lines["uuid"], !uuid.isEmpty, let role, let cluster = lines["cluster"] else { throw NodeStateFault(line: "") }
         self.init(
-            uuid: String(uuid), id: try value("id") { NodeID($0) }, role: role, cluster: String(cluster), boot: lines["boot"].map { String($0) })
+            uuid: String(uuid), id: try value("id") { NodeID($0) }, role: role, clusterName: String(cluster), bootID: lines["boot"].map { String($0) }
+        )
         inDoubtDDLAfter = try position("doubt")
         let voted = try value("vote") { NodeID($0) }
         if let epoch = try value("epoch", { UInt64($0) }) {

@@ -66,7 +66,8 @@ package import SystemIO
         guard let (state, isChecked) = try readStoredState(in: path) else {
             let uuid: String
             do { uuid = try Digests.randomHex(16) } catch { throw .system(SystemError("getrandom", EIO)) }
-            let directory = NodeDirectory(path: path, state: State(uuid: uuid, id: id ?? defaultID(role), role: role, clusterName: cluster), lock: lock)
+            let directory = NodeDirectory(
+                path: path, state: State(uuid: uuid, id: id ?? defaultID(role), role: role, clusterName: cluster), lock: lock)
             do throws(SystemError) { try directory.save() } catch { throw .system(error) }
             return directory
         }
@@ -167,7 +168,9 @@ package import SystemIO
     /// Call this only after the `JournalMark` file is durable.
     package func storeHasJournalMark() throws(SystemError) { if !state.hasJournalMark { try store { $0.hasJournalMark = true } } }
 
-    package func store(pausedFor master: NodeID?) throws(SystemError) { if state.failoverPausedFor != master { try store { $0.failoverPausedFor = master } } }
+    package func store(pausedFor master: NodeID?) throws(SystemError) {
+        if state.failoverPausedFor != master { try store { $0.failoverPausedFor = master } }
+    }
 
     package func storeRemoved(_ isRemoved: Bool) throws(SystemError) { try store { $0.isRemoved = isRemoved } }
 

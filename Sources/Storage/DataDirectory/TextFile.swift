@@ -1,5 +1,4 @@
 package import Digests
-import EventLoop
 import Glibc
 package import SystemIO
 
@@ -35,7 +34,7 @@ package enum TextFile {
         let bytes: [UInt8]?
         do throws(SystemError) { bytes = try readBytes(path) } catch { throw .system(error) }
         guard let bytes else { return nil }
-        do throws(ChecksummedText.Damage) {
+        do throws(ChecksummedText.VerificationError) {
             if let text = try ChecksummedText.verifiedText(of: bytes) { return .checked(text) }
         } catch {
             throw .damaged(error)
@@ -63,7 +62,9 @@ package enum TextFile {
             throw SystemError("\(error.systemCall) \(new)", error.code)
         }
         guard rename(new, path) == 0 else { throw SystemError("rename \(new)") }
-        do throws(SystemError) { try FileIO.syncDirectory(parentDirectory(of: path)) } catch { throw SystemError("fsync \(parentDirectory(of: path))", error.code) }
+        do throws(SystemError) { try FileIO.syncDirectory(parentDirectory(of: path)) } catch {
+            throw SystemError("fsync \(parentDirectory(of: path))", error.code)
+        }
     }
 
     package static func parentDirectory(of path: String) -> String {

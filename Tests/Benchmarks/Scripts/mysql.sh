@@ -98,7 +98,7 @@ compare_mysql_connect() {
 connect_rate() {
     local count=16000 line
     [ -z "$quick" ] || count=800
-    line=$(mariadb-slap --no-defaults --host=127.0.0.1 --port="$(port_of "$1")" --user=bench --password="$password" --concurrency=8 \
+    line=$(mariadb-slap --no-defaults --skip-ssl --host=127.0.0.1 --port="$(port_of "$1")" --user=bench --password="$password" --concurrency=8 \
         --number-of-queries=$count --detach=1 --query='SELECT 1' --create-schema=sbtest --no-drop --csv)
     calculate "$count / $(cut -d, -f3 <<<"$line")"
 }

@@ -23,7 +23,8 @@ extension SimulatedCluster {
     private func remove(by leader: SimulatedNode) {
         let others = leader.configuration.members.filter { $0.id != leader.id }
         // Mostly they leave enough that the cluster elects.
-        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.configuration.dataVoters.count > 3 || chance(15) else {
+        guard let member = others.randomElement(using: &random), member.kind != .voter || leader.configuration.dataVoters.count > 3 || chance(15)
+        else {
             return
         }
         leader.tell("is to remove \(member.id)")

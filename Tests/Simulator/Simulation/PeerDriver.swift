@@ -45,7 +45,8 @@ extension SimulatedNode {
         guard let standing else { return }
         switch message {
         case .voteRequest(let request):
-            let believed = VoterState(logEnd: .start, configuration: configuration, isElectable: standing.isElectable, trusted: standing.inSyncCandidates)
+            let believed = VoterState(
+                logEnd: .start, configuration: configuration, isElectable: standing.isElectable, trusted: standing.inSyncCandidates)
             let votes = cluster.breaks(.voteWithoutLogCheck) ? believed : standing
             perform(election.received(request, from: sender, nowMs: nowMs, standing: votes))
         case .voteReply(let reply): perform(election.received(reply, from: sender, nowMs: nowMs, standing: standing))

@@ -151,7 +151,9 @@ extension SimulatedNode {
 
     /// Whose copies count, and how many of them it takes.
     var counted: (voters: [NodeID], copies: Int) {
-        if let counted = leading?.inSync?.requiredNodes ?? (configuration.witness == nil ? nil : configuration.dataVoters) { return (counted, counted.count) }
+        if let counted = leading?.inSync?.requiredNodes ?? (configuration.witness == nil ? nil : configuration.dataVoters) {
+            return (counted, counted.count)
+        }
         let holders = Set(configuration.dataVoters).union([id]).sorted()
         return (holders, leading?.changes?.requiredCopies(cluster.rules) ?? cluster.rules.requiredCopies(holders.count))
     }

@@ -18,7 +18,9 @@ package struct LeaderContact: Equatable, Sendable {
         self.lastCheckedVoters = voters
     }
 
-    package mutating func recordHeartbeatAck(by node: NodeID, sentMs: Int) { ackedHeartbeatSentMs[node] = max(ackedHeartbeatSentMs[node] ?? .min, sentMs) }
+    package mutating func recordHeartbeatAck(by node: NodeID, sentMs: Int) {
+        ackedHeartbeatSentMs[node] = max(ackedHeartbeatSentMs[node] ?? .min, sentMs)
+    }
 
     /// Returns the latest time at which a majority, including the leader, is known to have followed it, or nil if there is none yet.
     package func lastMajorityContactMs(_ configuration: Configuration) -> Int? {

@@ -72,7 +72,9 @@ package struct InSyncSet: Equatable, Sendable {
     /// - Parameter listHolders: The nodes that have stored the member list.
     package mutating func proposeMembers(_ nodes: Set<NodeID>, quorum: QuorumTracker, listHolders: Set<NodeID>) -> [Action] {
         guard configuration.isMajority(listHolders) else { return [] }
-        let next = configuration.dataVoters.filter { nodes.contains($0) && (recorded?.members.contains($0) ?? false || storesAllCommitted($0, quorum)) }
+        let next = configuration.dataVoters.filter {
+            nodes.contains($0) && (recorded?.members.contains($0) ?? false || storesAllCommitted($0, quorum))
+        }
         guard !isFrozen, pendingRecord == nil, next != recorded?.members, next.contains(ownID), next.count >= memberCountMin else { return [] }
         lastRecordNumber += 1
         let record = InSyncRecord(epoch: epoch, number: lastRecordNumber, members: next)

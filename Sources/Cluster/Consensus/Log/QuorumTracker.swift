@@ -56,7 +56,9 @@ package struct QuorumTracker: Sendable {
     package var hasCommittedEpoch: Bool { watermark.sequence >= epochStartSequence && requiredCopies > 0 }
 
     /// Whether enough of the *current* voters store everything up to `position`.
-    package func isStoredByQuorum(_ position: Position) -> Bool { requiredCopies > 0 && voters.count { self.position(of: $0) >= position } >= requiredCopies }
+    package func isStoredByQuorum(_ position: Position) -> Bool {
+        requiredCopies > 0 && voters.count { self.position(of: $0) >= position } >= requiredCopies
+    }
 
     /// Whether too few nodes are reachable to commit anything. `reachable` contains the reachable slaves.
     package func isQuorumLost(reachable: Set<NodeID>) -> Bool {

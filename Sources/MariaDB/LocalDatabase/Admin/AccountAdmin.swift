@@ -47,7 +47,9 @@ import MariaDBConnector
     }
 
     /// Reads a hash of the passwords, privileges, roles and locks of the node's accounts, and of all grants on its database.
-    package func readFingerprint(_ done: @escaping LocalDatabase.ResultHandler<String?>) { control.query(Self.fingerprintSQL) { done($0.map(\.firstField)) } }
+    package func readFingerprint(_ done: @escaping LocalDatabase.ResultHandler<String?>) {
+        control.query(Self.fingerprintSQL) { done($0.map(\.firstField)) }
+    }
 
     private func runUnlogged(_ statements: [String], _ done: @escaping LocalDatabase.ResultHandler<Void>) {
         control.runInOrder(["SET SESSION sql_log_bin=0"] + statements) { result in

@@ -60,7 +60,9 @@ import MariaDBConnector
                 done(
                     result.map { events in
                         // The columns are file, position, type, server ID, end position and text.
-                        let own = events.rows.filter { $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.firstNonMasterServerID }.map { $0[2] }
+                        let own = events.rows.filter { $0.count >= 6 && $0[3].flatMap { UInt32($0) } ?? 0 >= WriterID.firstNonMasterServerID }.map {
+                            $0[2]
+                        }
                         // If this file has no such transaction, the write happened before the server started, so crash recovery did not log it.
                         return own.contains("Table_map") || !own.contains("Gtid")
                     })

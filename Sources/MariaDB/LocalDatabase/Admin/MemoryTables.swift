@@ -1,4 +1,3 @@
-import ClusterModel
 package import EventLoop
 package import MariaDBConnector
 package import NodeLogging

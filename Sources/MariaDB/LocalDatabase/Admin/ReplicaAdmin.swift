@@ -28,7 +28,8 @@ import StatementGate
             """
         let repair = position.map { ["SET GLOBAL gtid_slave_pos='\($0.gtid?.description ?? "")'"] } ?? []
         // `init_slave` runs in the applier thread's session each time the thread starts.
-        control.runInOrder(["STOP SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.applierSetupSQL)'", "START SLAVE"], done: done)
+        control.runInOrder(
+            ["STOP SLAVE"] + repair + [source, "SET GLOBAL init_slave='\(SessionVariables.applierSetupSQL)'", "START SLAVE"], done: done)
     }
 
     package func readStatus(_ done: @escaping LocalDatabase.ResultHandler<Status>) {

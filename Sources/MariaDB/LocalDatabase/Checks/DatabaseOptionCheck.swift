@@ -15,7 +15,8 @@ package enum DatabaseOptionCheck {
             return
         }
         do throws(MariaDBServerError) {
-            let errors = try OptionCheck.errors(in: settings.options.map { ServerSetting(name: $0.name, value: $0.value) }, program: settings.serverProgramPath)
+            let errors = try OptionCheck.errors(
+                in: settings.options.map { ServerSetting(name: $0.name, value: $0.value) }, program: settings.serverProgramPath)
             self = errors.isEmpty ? .accepted : .rejected(errors)
         } catch {
             self = .unchecked(error.description)

@@ -1,7 +1,4 @@
 package import ClusterModel
-import EventLoop
-import NodeConfig
-import NodeLogging
 
 /// Detects writes to a slave's database that bypass the node, such as root loading a dump over the socket.
 ///

@@ -25,7 +25,9 @@ package struct ServerSupport {
     package var unsupportedReason: String? {
         let supported = "use MariaDB \(Self.testedSeries.joined(separator: " or "))"
         guard version.contains("MariaDB") else { return "the database is not MariaDB (its version is \(version)); \(supported)" }
-        if majorMinorVersion.lexicographicallyPrecedes([10, 11]) { return "MariaDB \(version) is too old: the node needs grants to PUBLIC; \(supported)" }
+        if majorMinorVersion.lexicographicallyPrecedes([10, 11]) {
+            return "MariaDB \(version) is too old: the node needs grants to PUBLIC; \(supported)"
+        }
         if let engine = variables["binlog_storage_engine"], !engine.isEmpty {
             return "the database keeps its binlog in \(engine), and the node needs binlog files; remove binlog_storage_engine from its options"
         }

@@ -77,7 +77,9 @@ package import NodeLogging
         query(Self.listTablesSQL) { [self] result in
             guard case .success(let list) = result else { return finishRun(nil) }
             let tables = list.rows.map { row in
-                Table(name: "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))", needsCheckTable: ["MyISAM", "Aria"].contains(row[2]))
+                Table(
+                    name: "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))",
+                    needsCheckTable: ["MyISAM", "Aria"].contains(row[2]))
             }
             check(tables[...], found: [])
         }

@@ -1,5 +1,3 @@
-import EventLoop
-
 /// Decides which accounts a client may log in with.
 enum ClientAccount {
     /// These plugins authenticate the node's process instead of the client.

@@ -70,7 +70,10 @@ final class Login: DescriptorWatcher {
             mysql_close(mysql)
             return finish(.failure(problem))
         }
-        handleConnectStatus(mysql_real_connect_start(connectResult, mysql, connectStrings.host, connectStrings.user, connectStrings.password, nil, UInt32(port), connectStrings.socket, clientFlags))
+        handleConnectStatus(
+            mysql_real_connect_start(
+                connectResult, mysql, connectStrings.host, connectStrings.user, connectStrings.password, nil, UInt32(port), connectStrings.socket,
+                clientFlags))
     }
 
     func handleReadiness(_ ready: Readiness) {

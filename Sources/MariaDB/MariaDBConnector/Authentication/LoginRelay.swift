@@ -1,5 +1,4 @@
 import Digests
-import MySQLProtocol
 
 /// A client that answers the server's authentication challenges itself, so that the node never sees its password.
 package protocol LoginRelay: AnyObject {
@@ -88,7 +87,9 @@ extension MariaDBConnection {
     func recordPasswordHash(by definition: String) {
         guard let shown = relayedExchange, shown.plugin == NativePassword.plugin else { return }
         let hashes = NativePassword.storedHashes(in: definition)
-        let hash = shown.clientResponse.isEmpty ? [] : hashes.lazy.compactMap { NativePassword.recoverPasswordSHA1(shown.clientResponse, salt: shown.salt, hash: $0) }.first
+        let hash =
+            shown.clientResponse.isEmpty
+            ? [] : hashes.lazy.compactMap { NativePassword.recoverPasswordSHA1(shown.clientResponse, salt: shown.salt, hash: $0) }.first
         guard let hash else { return }
         target.account = target.account.with(passwordHash: hash)
         relayedExchange = nil

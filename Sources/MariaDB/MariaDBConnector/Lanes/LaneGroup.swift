@@ -79,14 +79,18 @@ final class LaneGroup {
     /// Called when a statement on the lane has completed or its reply was dropped.
     private func statementCompleted(_ lane: Lane) {
         lane.completedCount += 1
-        guard !lane.isStalled, lane.connection.isOpen, lane.connection.inFlightCount < limits.inFlightPerLaneMax, let job = waitingJobs.first else { return }
+        guard !lane.isStalled, lane.connection.isOpen, lane.connection.inFlightCount < limits.inFlightPerLaneMax, let job = waitingJobs.first else {
+            return
+        }
         waitingJobs.removeFirst()
         run(job, on: lane)
     }
 
     /// Dispatches waiting jobs while the lanes have capacity.
     private func dispatchWaiting() {
-        while !waitingJobs.isEmpty, let lane = leastBusyLane(), lane.connection.inFlightCount < limits.inFlightPerLaneMax { run(waitingJobs.removeFirst(), on: lane) }
+        while !waitingJobs.isEmpty, let lane = leastBusyLane(), lane.connection.inFlightCount < limits.inFlightPerLaneMax {
+            run(waitingJobs.removeFirst(), on: lane)
+        }
         if !waitingJobs.isEmpty { openLaneIfAllowed() }
     }
 

@@ -1,5 +1,4 @@
 package import ClusterModel
-import EventLoop
 package import MySQLProtocol
 
 /// Consecutive statements of one session. They run on the same lane so that their replies stay in order.

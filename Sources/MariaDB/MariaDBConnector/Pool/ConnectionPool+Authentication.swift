@@ -50,7 +50,8 @@ extension ConnectionPool {
             case .success(let connection):
                 connection.privilegeGeneration = age
                 reconnectBackoff.recordSuccess()
-                ClientAccount.check(connection, asking: proof.privilegeCheckSQL, isNodesUser: proof.relay?.isNodeSystemUser ?? false) { [self] found in
+                ClientAccount.check(connection, asking: proof.privilegeCheckSQL, isNodesUser: proof.relay?.isNodeSystemUser ?? false) {
+                    [self] found in
                     // The check may have added the password hash to the account, which changes its key in the pool.
                     budget.adjustInUseCount(poolIndex, proof.account.withoutLoginOptions, -1)
                     use(connection)
@@ -59,7 +60,8 @@ extension ConnectionPool {
                     proof.done(
                         found.mapError(PoolError.refused).map {
                             VerifiedLogin(
-                                account: connection.target.account, privilegeCheckError: $0, connection: kept, requiresOnlyPassword: connection.requiresOnlyPassword)
+                                account: connection.target.account, privilegeCheckError: $0, connection: kept,
+                                requiresOnlyPassword: connection.requiresOnlyPassword)
                         })
                 }
             case .failure(let error):

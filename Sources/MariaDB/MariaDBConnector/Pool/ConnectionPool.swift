@@ -234,11 +234,14 @@ package final class ConnectionPool {
 
     /// Fails a waiting request with an error that names the cause of the wait.
     package func failWaitingRequest(_ ticket: PoolTicket) {
-        let error = target == nil || reconnectBackoff.lastError != nil ? PoolError.databaseDown(reconnectBackoff.lastError) : .exhausted(connectionsMax: limits.connectionsMax)
+        let error =
+            target == nil || reconnectBackoff.lastError != nil
+            ? PoolError.databaseDown(reconnectBackoff.lastError) : .exhausted(connectionsMax: limits.connectionsMax)
         if let waiter = queue.remove(ticket) {
             loop.cancel(waiter.timer)
             defer { if hasBlockedWaiters { openForWaiters() } }
-            guard case .exhausted = error, let account = waiter.account, budget.availableCount > 0, !budget.isWithinLimits(slotRequest(account)) else {
+            guard case .exhausted = error, let account = waiter.account, budget.availableCount > 0, !budget.isWithinLimits(slotRequest(account))
+            else {
                 return waiter.done(.failure(error))
             }
             waiter.done(.failure(.accountFull(connections: budget.connectionsHeld(of: account.withoutLoginOptions), of: limits.connectionsMax)))
@@ -285,7 +288,8 @@ package final class ConnectionPool {
         while !reconnectBackoff.isRetryScheduled {
             // Probe an unreachable database with a single attempt instead of one per waiter.
             let isTrying = reconnectBackoff.lastError != nil && queue.openingCount > 0
-            let (waiter, lacking) = isTrying ? (nil, []) : queue.nextWaiterToServe(target.account, mayAcquire: mayAcquire, hasFree: { budget.availableCount > 0 })
+            let (waiter, lacking) =
+                isTrying ? (nil, []) : queue.nextWaiterToServe(target.account, mayAcquire: mayAcquire, hasFree: { budget.availableCount > 0 })
             let login = PoolSlotAllocator.SlotRequest(account: nil)
             let proof = pendingLogins.first.flatMap { budget.mayAcquire(login, poolIndex) ? $0 : nil }
             // Logins and waiters are served in order of arrival.

@@ -44,7 +44,9 @@ struct IdleConnections {
 
     /// Clears the reservation and the last user of the connections that `session` used last, because that session has ended.
     func clearReservations(by session: UInt64) {
-        for entry in entries where entry.connection.lastSessionID == session { (entry.connection.isReserved, entry.connection.lastSessionID) = (false, 0) }
+        for entry in entries where entry.connection.lastSessionID == session {
+            (entry.connection.isReserved, entry.connection.lastSessionID) = (false, 0)
+        }
     }
 
     mutating func extractAll(where isGoing: (MariaDBConnection, _ sinceMs: Int) -> Bool) -> [MariaDBConnection] {

@@ -89,7 +89,8 @@ package final class PoolBudget: Sendable {
         var isThere = false
         updateAndNotify { state in
             let hasFreeSlot = state.allocator.occupiedSlotCount < state.allocator.connectionsMax
-            if hasFreeSlot, wants.contains(where: state.allocator.isWithinLimits), state.allocator.poolWithPriority(before: pool, nowMs: nowMs) == nil {
+            if hasFreeSlot, wants.contains(where: state.allocator.isWithinLimits), state.allocator.poolWithPriority(before: pool, nowMs: nowMs) == nil
+            {
                 isThere = true
                 return []
             }

@@ -46,7 +46,8 @@ package struct ExternalFiles: Sendable {
         guard System.exists(paths.loadMarkerFile) else { return nil }
         let position = try PositionFile.read(paths.loadMarkerFile)
         guard System.exists(paths.spoolFile) else {
-            throw .snapshotUnusable("\(paths.spoolFile) is gone; remove \(paths.loadMarkerFile) and every database of the external server, and start again")
+            throw .snapshotUnusable(
+                "\(paths.spoolFile) is gone; remove \(paths.loadMarkerFile) and every database of the external server, and start again")
         }
         return position
     }

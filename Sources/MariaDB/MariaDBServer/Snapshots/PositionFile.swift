@@ -5,7 +5,9 @@ import ClusterModel
 enum PositionFile {
     private static let bytesMax = 256
 
-    static func write(_ path: String, _ position: Position) throws(MariaDBServerError) { try System.writeOwnerOnlyFile(path, "\(position)\n\(position)\n") }
+    static func write(_ path: String, _ position: Position) throws(MariaDBServerError) {
+        try System.writeOwnerOnlyFile(path, "\(position)\n\(position)\n")
+    }
 
     /// Throws if the file is unreadable or malformed.
     static func read(_ path: String) throws(MariaDBServerError) -> Position {

@@ -64,7 +64,9 @@ package struct SnapshotFiles: Sendable {
         defer { withExtendedLifetime(lock) {} }
         guard System.exists(paths.incomingSnapshotDirectory + "/" + Self.markerName) else { throw .snapshotUnusable("it is incomplete") }
         try System.removeTree(paths.replacedDataDirectory)
-        if System.exists(paths.dataDirectory) { try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.replacedDataDirectory) } }
+        if System.exists(paths.dataDirectory) {
+            try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.replacedDataDirectory) }
+        }
         try System.call("rename", paths.incomingSnapshotDirectory) { rename(paths.incomingSnapshotDirectory, paths.dataDirectory) }
         try System.syncFileSystem(of: paths.nodeDirectory)
     }
@@ -77,7 +79,9 @@ package struct SnapshotFiles: Sendable {
         // Rename before deleting, so that partly deleted files never look like a database.
         try System.removeTree(paths.incomingSnapshotDirectory)
         try System.call("rename", paths.dataDirectory) { rename(paths.dataDirectory, paths.incomingSnapshotDirectory) }
-        if System.exists(paths.replacedDataDirectory) { try System.call("rename", paths.replacedDataDirectory) { rename(paths.replacedDataDirectory, paths.dataDirectory) } }
+        if System.exists(paths.replacedDataDirectory) {
+            try System.call("rename", paths.replacedDataDirectory) { rename(paths.replacedDataDirectory, paths.dataDirectory) }
+        }
         try System.syncFileSystem(of: paths.nodeDirectory)
         try System.removeTree(paths.incomingSnapshotDirectory)
     }

@@ -171,7 +171,10 @@ package final class SnapshotRestore: Sendable {
             let child = try ChildProcess(
                 try ProgramSearch.findMariaDBBackup(),
                 // The snapshot's own option file specifies the page size and the layout of the system tablespace.
-                ["--defaults-file=\(paths.incomingSnapshotDirectory)/backup-my.cnf", "--prepare", "--target-dir=\(paths.incomingSnapshotDirectory)", "--tmpdir=\(paths.incomingSnapshotDirectory)"],
+                [
+                    "--defaults-file=\(paths.incomingSnapshotDirectory)/backup-my.cnf", "--prepare",
+                    "--target-dir=\(paths.incomingSnapshotDirectory)", "--tmpdir=\(paths.incomingSnapshotDirectory)",
+                ],
                 in: paths.incomingSnapshotDirectory, log: log)
             guard child.wait(stop: stopRequest, untilMs: .max) == .exit else {
                 child.terminate(graceMs: 0)

@@ -122,7 +122,8 @@ package final class SnapshotSource: Sendable {
             switch options.kind {
             case .physical:
                 [
-                    "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.copyThreadCount)", "--target-dir=\(paths.snapshotWorkDirectory)",
+                    "--defaults-file=\(login)", "--backup", "--stream=mbstream", "--parallel=\(options.copyThreadCount)",
+                    "--target-dir=\(paths.snapshotWorkDirectory)",
                     "--tmpdir=\(paths.snapshotWorkDirectory)",
                 ] + (options.isReplica ? ["--safe-slave-backup"] : [])
             case .logical: ["--defaults-file=\(login)"] + DumpTail.dumpArguments
@@ -136,7 +137,9 @@ package final class SnapshotSource: Sendable {
         }
 
         private func dumpPosition(_ log: ServerLog, _ how: String, _ tail: DumpTail) throws(MariaDBServerError) -> Position {
-            guard how == ChildProcess.successDescription else { throw .snapshotFailed(program: "mariadb-dump", how: how, lastLogLines: log.lastLines()) }
+            guard how == ChildProcess.successDescription else {
+                throw .snapshotFailed(program: "mariadb-dump", how: how, lastLogLines: log.lastLines())
+            }
             guard let position = tail.position else { throw .snapshotUnusable("mariadb-dump's output lacks the position or the completion marker") }
             return position
         }

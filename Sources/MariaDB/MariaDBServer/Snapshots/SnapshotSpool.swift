@@ -34,7 +34,9 @@ package final class SnapshotSpool: SnapshotReceiver {
 
     package func start() { perform { spool, paths throws(MariaDBServerError) in try spool.open(paths) } }
     package func receive(_ piece: [UInt8]) { perform { spool, paths throws(MariaDBServerError) in try spool.append(piece, paths) } }
-    package func finish(_ summary: SnapshotSummary) { perform { spool, paths throws(MariaDBServerError) in try spool.verifyAndFinish(summary, paths) } }
+    package func finish(_ summary: SnapshotSummary) {
+        perform { spool, paths throws(MariaDBServerError) in try spool.verifyAndFinish(summary, paths) }
+    }
 
     package func cancel() {
         queue.async { [self] in

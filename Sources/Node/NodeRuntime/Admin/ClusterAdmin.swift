@@ -35,7 +35,9 @@ import Telemetry
             case .status: done(.success(.status(node.reporter.statusFields)))
             case .nodes: done(.success(.nodes(node.roles.nodes(), replicas: node.clients.sharedState.replicas.sortedByServerID)))
             case .events:
-                done(.success(.table(AdminTable(["time", "event", "details"], AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }))))
+                done(
+                    .success(
+                        .table(AdminTable(["time", "event", "details"], AuditLog.shared.recentEvents.map { [$0.time, $0.name, $0.detailsJSON] }))))
             case .digests: node.monitor.digestsFetcher.get { done(.success(.table(AdminTable(["node"] + DigestTable.columnNames, $0)))) }
             case .sessions: node.monitor.sessionsFetcher.get { done(.success(.table(AdminTable(["node"] + SessionRow.columnNames, $0)))) }
             case .verify(let scope): try verify(scope, client: client, done: done)
@@ -70,7 +72,9 @@ import Telemetry
     private func verify(_ scope: VerifyScope, client: UInt64, done: @escaping Done) throws(ReplyError) {
         let run = node.verifier.startRun(scope) { [self] outcome in
             verifications[client] = nil
-            done(outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columnNames, outcome.tableRows, at: outcome.position))))
+            done(
+                outcome.error.map { .failure($0) } ?? .success(.table(AdminTable(VerifyOutcome.columnNames, outcome.tableRows, at: outcome.position)))
+            )
         }
         guard let run else { throw ReplyError(.verifyRunning, "this node is verifying already; .status shows the progress") }
         verifications[client] = run

@@ -61,7 +61,9 @@ import SystemIO
         // The new epoch must be later than any that a reachable node knows.
         for standing in peerStatuses { elections.observeEpoch(standing.epoch) }
         let copies = context.settings.replication.acks.requiredCopies(voters: configuration.dataVoters.count)
-        switch configuration.decidePromotion(of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced) {
+        switch configuration.decidePromotion(
+            of: context.id, node.roles.voterState, epoch: elections.epoch, peerStatuses, copies: copies, isForced: isForced)
+        {
         case .campaign: if elections.startCampaign() { waitUntilServing() } else { finish(.failure(Self.logUnknownError)) }
         case .leadWithoutMajority(let reached, isSafe: true):
             // A node that answered may have found a master since. So ask for votes, and count only the nodes that grant one.
@@ -77,7 +79,9 @@ import SystemIO
         if elections.isLeader { return waitUntilServing() }
         if configuration.holdEveryAcknowledgedWrite(elections.votes, copies: copies) { return leadWithoutAbsentVoters(reached, isSafe: true) }
         guard EventLoop.nowMs() < deadlineMs else {
-            return isForced ? leadWithoutAbsentVoters(reached, isSafe: false) : finish(.failure(error(for: .tooFewReachable(reached: max(1, elections.votes.count)))))
+            return isForced
+                ? leadWithoutAbsentVoters(reached, isSafe: false)
+                : finish(.failure(error(for: .tooFewReachable(reached: max(1, elections.votes.count)))))
         }
         context.loop.after(milliseconds: Self.tickMs) { [self] in countVotes(reached, copies) }
     }

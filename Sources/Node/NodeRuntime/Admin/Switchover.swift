@@ -47,7 +47,9 @@ import SessionRuntime
     private func handOverIfDrained() {
         guard done != nil else { return }
         guard elapsedMs < timeoutMs else { return timedOut() }
-        if let trouble = node.roles.current.master?.applyFailureReason(of: target.id) { return finish(.failure(MasterRole.applyFailedError(target.id, trouble))) }
+        if let trouble = node.roles.current.master?.applyFailureReason(of: target.id) {
+            return finish(.failure(MasterRole.applyFailedError(target.id, trouble)))
+        }
         // Each client event loop has begun to delay new writes before it answers this request, so no write is missed.
         node.clients.findActiveConnections(endingReadersAfterMs: min(Self.idleReaderTimeoutMs, timeoutMs / 2)) { [self] found in
             guard done != nil else { return }

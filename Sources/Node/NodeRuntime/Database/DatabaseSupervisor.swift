@@ -38,7 +38,9 @@ import SessionRuntime
     private var ownTablesProblem: String?
 
     init(_ node: Node) {
-        (self.node, context, driftMonitor, tableCheck) = (node, node.context, DatabaseWatch(node), TableCheck(node.context.loop, log: node.context.log))
+        (self.node, context, driftMonitor, tableCheck) = (
+            node, node.context, DatabaseWatch(node), TableCheck(node.context.loop, log: node.context.log)
+        )
     }
 
     private var database: LocalDatabase { context.database }

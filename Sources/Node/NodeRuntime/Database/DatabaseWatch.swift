@@ -41,7 +41,8 @@ import Slave
             return "A write to this slave's database bypassed the node (last GTID \(write)); the database must be rebuilt from another node."
         }
         if let accountsError { return "The node cannot check its database accounts for changes: \(accountsError)." }
-        return detectedChanges.isEmpty ? nil : "The node is reverting changes that were made directly in its database: \(detectedChanges.joined(separator: "; "))."
+        return detectedChanges.isEmpty
+            ? nil : "The node is reverting changes that were made directly in its database: \(detectedChanges.joined(separator: "; "))."
     }
 
     /// The settings that the database must have now. Nil while the node itself is changing them.
@@ -61,7 +62,9 @@ import Slave
     }
 
     func serverStarted() {
-        (accountsFingerprint, lastComparison, lastRefusedConnectionCount, isChecking, detectedChanges, accountsError) = (nil, nil, nil, false, [], nil)
+        (accountsFingerprint, lastComparison, lastRefusedConnectionCount, isChecking, detectedChanges, accountsError) = (
+            nil, nil, nil, false, [], nil
+        )
         foreignWrites = ForeignWrites()
     }
 
@@ -85,7 +88,11 @@ import Slave
             if found.refusedConnections > lastRefusedConnectionCount ?? .max { node.clients.reportShortage(of: .databaseConnections) }
             lastRefusedConnectionCount = found.refusedConnections
             // A write that bypasses the node matters only on a slave. On a master it enters the binlog, and is replicated like any other.
-            if required.isMaster { foreignWrites = ForeignWrites() } else { foreignWrites.checkBinlogState(found.binlogState, server: required.serverID) }
+            if required.isMaster {
+                foreignWrites = ForeignWrites()
+            } else {
+                foreignWrites.checkBinlogState(found.binlogState, server: required.serverID)
+            }
             if let write = foreignWrites.detectedWrite { rebuild(after: write) }
             compareAccounts { [self] accounts in
                 isChecking = false
@@ -113,7 +120,9 @@ import Slave
             accountsError = error.messageText
             if accountsError != earlierError { log.warning("the node's accounts in its database can't be read", ["why": "\(error)"]) }
         }
-        detectedChanges = found.unmetSettings.map { $0.setting.mismatchMessage(found: $0.found) } + (accountsDiffer ? ["the accounts of the node were changed"] : [])
+        detectedChanges =
+            found.unmetSettings.map { $0.setting.mismatchMessage(found: $0.found) }
+            + (accountsDiffer ? ["the accounts of the node were changed"] : [])
         guard !detectedChanges.isEmpty else { return }
         let unmet = found.unmetSettings.map(\.setting)
         if detectedChanges != earlier {

@@ -14,7 +14,6 @@ import Replication
 import SessionRuntime
 import Snapshots
 import TableChecksums
-import Telemetry
 
 /// Answers the `PeerRequest`s and snapshot requests that another node sends over one connection.
 @LoopActor final class PeerServer: ChannelHandler {

@@ -68,10 +68,12 @@ import TextFrontEnd
 
     /// Kills a session on the node that its client is connected to.
     func perform(_ kill: SessionKill, done: @escaping @LoopActor @Sendable (SessionKill.Outcome) -> Void) {
-        guard let target = NodeID(rawValue: kill.targetNodeID), target != context.id, let member = context.membership.configuration.member(target) else {
+        guard let target = NodeID(rawValue: kill.targetNodeID), target != context.id, let member = context.membership.configuration.member(target)
+        else {
             return node.clients.perform(kill, done: done)
         }
-        PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(.kill(kill), milliseconds: Self.killTimeoutMs) {
+        PeerClient(context, target, node.elections.address(of: member).description).sendRequestAndClose(.kill(kill), milliseconds: Self.killTimeoutMs)
+        {
             done(SessionKill.Outcome(rows: $0))
         }
     }

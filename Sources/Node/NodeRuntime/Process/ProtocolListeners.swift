@@ -45,7 +45,9 @@ import SystemIO
         case .addresses(let wanted):
             for address in wanted {
                 do throws(SystemError) { addresses.append(try listen(address)) } catch {
-                    let advice = error.code == EADDRINUSE ? "; another program listens there: stop it, or choose another with \(clientProtocol.listenSettingKey)" : ""
+                    let advice =
+                        error.code == EADDRINUSE
+                        ? "; another program listens there: stop it, or choose another with \(clientProtocol.listenSettingKey)" : ""
                     return "cannot listen on \(address) for \(clientProtocol.rawValue) clients: \(error.reason)\(advice)"
                 }
             }
@@ -63,12 +65,14 @@ import SystemIO
         let (own, isTooLarge) = port.addingReportingOverflow(clientProtocol.portOffset)
         let advice = "set \(clientProtocol.listenSettingKey) to another address, or to \"off\""
         guard !isTooLarge else {
-            node.context.log.warning("there is no port for \(clientProtocol.rawValue) clients \(clientProtocol.portOffset) above this node's; \(advice)")
+            node.context.log.warning(
+                "there is no port for \(clientProtocol.rawValue) clients \(clientProtocol.portOffset) above this node's; \(advice)")
             return nil
         }
         let address = NodeAddress(host: "127.0.0.1", port: own)
         do throws(SystemError) { return try listen(address) } catch {
-            node.context.log.warning("\(clientProtocol.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
+            node.context.log.warning(
+                "\(clientProtocol.rawValue) clients are not served; \(advice)", ["address": "\(address)", "error": error.reason])
             return nil
         }
     }

@@ -7,7 +7,6 @@ import Dispatch
 import EventLoop
 import Glibc
 import Logging
-import Monitoring
 package import NodeConfig
 import NodeCore
 import NodeLogging
@@ -143,9 +142,11 @@ package func runNode(
 
     /// Binds the port and opens the data directory. A slave or witness without a configured port takes the first port for which both are
     /// free.
-    private static func claimPortAndDirectory(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: NodeReference) throws(StartProblem) -> (
-        Listener, NodeDirectory, String
-    ) {
+    private static func claimPortAndDirectory(_ loop: EventLoop, _ settings: NodeSettings, _ log: NodeLog, _ door: NodeReference) throws(StartProblem)
+        -> (
+            Listener, NodeDirectory, String
+        )
+    {
         if let listen = settings.listenAddress {
             let listener = try self.listen(loop, listen, log, door)
             do {
@@ -192,7 +193,8 @@ package func runNode(
     }
 
     private static func openDataDirectory(_ settings: NodeSettings, port: UInt16) throws(NodeDirectory.Problem) -> NodeDirectory {
-        try NodeDirectory.open(settings.dataDirectory ?? "./ddbnode-data/node-\(port)", role: settings.role, id: settings.id, cluster: settings.cluster.name)
+        try NodeDirectory.open(
+            settings.dataDirectory ?? "./ddbnode-data/node-\(port)", role: settings.role, id: settings.id, cluster: settings.cluster.name)
     }
 
     // MARK: Running
@@ -207,7 +209,8 @@ package func runNode(
 
     func becameReady() {
         log.logAndAudit(
-            "ready", ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.advertisedAddress])
+            "ready",
+            ["role": node.context.isWitness ? "witness" : node.roles.current.statementRole.rawValue, "address": node.context.advertisedAddress])
         // The console in the node's own terminal connects as an operator.
         if operatorListener != nil { return onReady?(.dataDirectory(node.context.directory.path)) ?? () }
         if let address = NodeAddress(node.context.advertisedAddress) { onReady?(.address(NodeAddress(host: address.host, port: listener.port))) }

@@ -1,5 +1,4 @@
 import Digests
-import EventLoop
 import Glibc
 import NodeConfig
 import NodeLogging

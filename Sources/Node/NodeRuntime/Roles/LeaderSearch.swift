@@ -47,7 +47,9 @@ import Slave
         for other in others where answers[other.id] == .some(nil) { elections.recordNoResponse(other) }
         // Send this node's member list to the others: no node can be elected while the newest list and the longest log are on different
         // nodes. A former master that yielded to a rival does not send its list, which is no longer valid.
-        for other in others where !context.directory.state.yieldedToRival { elections.sendRequest(other.id, .memberList(context.membership.text)) { _ in } }
+        for other in others where !context.directory.state.yieldedToRival {
+            elections.sendRequest(other.id, .memberList(context.membership.text)) { _ in }
+        }
         let parts = others.map { "node \($0.id) at \($0.address) " + (answers[$0.id]?.map { _ in "does not lead" } ?? "does not answer") }
         lastAnswers = parts.joined(separator: ", ")
         context.log.warning("this node finds no master; asking again", ["asked": lastAnswers ?? "-"])

@@ -90,7 +90,8 @@ import SystemIO
         guard !directory.state.isRemoved else { return }
         // The master's refusal is not authenticated. So with a cluster secret, the member list must also show this node as removed.
         guard !context.hasClusterSecret || context.membership.removedMembers.contains(where: { $0.uuid == directory.state.uuid }) else { return }
-        log.logAndAudit("this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
+        log.logAndAudit(
+            "this node was removed from the cluster, and serves no data any more; to join again it needs an empty data folder", as: .error)
         do throws(SystemError) { try directory.storeRemoved(true) } catch {
             log.warning("the node cannot store that it was removed, and asks again after a restart", ["error": "\(error)"])
         }

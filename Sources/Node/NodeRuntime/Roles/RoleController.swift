@@ -33,7 +33,9 @@ import Telemetry
     private unowned let node: Node
     private let context: NodeContext
 
-    init(_ node: Node) { (self.node, context, leaderSearch, unhealthyHandover) = (node, node.context, LeaderSearch(node), UnhealthyMasterHandover(node)) }
+    init(_ node: Node) {
+        (self.node, context, leaderSearch, unhealthyHandover) = (node, node.context, LeaderSearch(node), UnhealthyMasterHandover(node))
+    }
 
     private var elections: ElectionDriver { node.elections }
     private var directory: NodeDirectory { context.directory }
@@ -144,7 +146,9 @@ import Telemetry
         node.database.roleChanged()
     }
 
-    private func retainFormerRole(_ role: any ActiveRole) { context.loop.after(milliseconds: Self.formerRoleRetentionMs) { withExtendedLifetime(role) {} } }
+    private func retainFormerRole(_ role: any ActiveRole) {
+        context.loop.after(milliseconds: Self.formerRoleRetentionMs) { withExtendedLifetime(role) {} }
+    }
 
     // MARK: Events
 
@@ -153,7 +157,9 @@ import Telemetry
         roleChangeCount += 1
         node.database.openForClients()
         node.clients.broadcast { $0.masterChanged() }
-        if let change = elections.failoverTimer.masterChange(nowMs: EventLoop.nowMs()) { node.monitor.recordMasterChange(change, in: elections.epoch) }
+        if let change = elections.failoverTimer.masterChange(nowMs: EventLoop.nowMs()) {
+            node.monitor.recordMasterChange(change, in: elections.epoch)
+        }
     }
 
     func databaseHalted() {
@@ -212,7 +218,9 @@ extension RoleController: ElectionDelegate {
 
     func epochBegan(_ epoch: Epoch) { leaderLink?.epochBegan(epoch) }
     func install(members text: String) { node.members.install(text, isFromMaster: false) }
-    func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? { if case .witness(let witness) = current { witness.storeInSyncRecord(record) } else { nil } }
+    func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? {
+        if case .witness(let witness) = current { witness.storeInSyncRecord(record) } else { nil }
+    }
 
     func startLeading(_ epoch: Epoch) {
         guard case .slave(let slave) = current else { return elections.resign(.stopping) }

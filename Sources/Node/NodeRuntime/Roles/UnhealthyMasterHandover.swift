@@ -25,7 +25,8 @@ import PeerTransport
     private var context: NodeContext { node.context }
 
     private var databaseFailure: (state: MemberState, reason: String)? {
-        context.probe.healthProblem.map { ($0.memberState, $0.explanation) } ?? node.roles.current.master?.takeover?.cannotServeReason.map { (.applyFailed, $0) }
+        context.probe.healthProblem.map { ($0.memberState, $0.explanation) }
+            ?? node.roles.current.master?.takeover?.cannotServeReason.map { (.applyFailed, $0) }
     }
 
     /// Call this every half second.

@@ -32,5 +32,7 @@ package struct ForwardedState {
     var mayHaveLastValues: Bool { lastWritePosition > .start || pins.contains(.lastValues) }
     var canRecordSetting: Bool { setStatements.count < Self.settingCountMax }
 
-    mutating func connectionClosed() { (pins, lexicalMode, preparedStatements, hasMasterOnlySettings, hasWritten) = ([], nil, PreparedStatements(), false, false) }
+    mutating func connectionClosed() {
+        (pins, lexicalMode, preparedStatements, hasMasterOnlySettings, hasWritten) = ([], nil, PreparedStatements(), false, false)
+    }
 }

@@ -73,7 +73,8 @@ package struct ForwardingMachine {
             session.isLossUnreported = false
             return [.finish(.stateLost)]
         }
-        let replay = replayProgress.openingSteps(hasAccount: client.hasAccount) + replayProgress.missingSteps(to: client, session, execution.consistency)
+        let replay =
+            replayProgress.openingSteps(hasAccount: client.hasAccount) + replayProgress.missingSteps(to: client, session, execution.consistency)
         let steps = replay + execution.precedingSteps + [.statement(execution.statement)]
         return beginExchange(Exchange(steps: steps, isStatement: true, isIdempotent: execution.isIdempotent, commitID: execution.commitID))
     }
@@ -133,7 +134,9 @@ package struct ForwardingMachine {
         if case .greeting = step { return .protocolViolation }
         if let end { currentExchange?.replyEnd = end }
         // A `notMaster` error is hidden from the client, because the statement will be sent to the next master.
-        guard step.isReplyRelayed, currentExchange?.hasRelayedReply == true || currentExchange?.error?.code != .node(.notMaster) else { return .discard }
+        guard step.isReplyRelayed, currentExchange?.hasRelayedReply == true || currentExchange?.error?.code != .node(.notMaster) else {
+            return .discard
+        }
         currentExchange?.hasRelayedReply = true
         return .relay
     }
@@ -191,7 +194,9 @@ package struct ForwardingMachine {
         case .database: return finishExchange(.rejected(error.addingContext("the master's answer to this session's USE; this was not run")))
         case .setting(let sql):
             let text = String(decoding: sql.prefix(80).filter { $0 >= 0x20 }, as: UTF8.self)
-            guard error.isPermanent else { return finishExchange(.rejected(error.addingContext("the master's answer to this session's \(text); this was not run"))) }
+            guard error.isPermanent else {
+                return finishExchange(.rejected(error.addingContext("the master's answer to this session's \(text); this was not run")))
+            }
             // The refused setting is dropped. Otherwise it would be replayed before every later statement and make each one fail.
             session.setStatements.remove(at: replayProgress.replayedSettingCount)
             let note = "the master's answer to this session's \(text), which does not count there from now on; this was not run"
@@ -216,7 +221,9 @@ package struct ForwardingMachine {
         }
         // A complete reply that was not relayed is a `notMaster` error, so the statement did not run.
         let didNotRun = !current.hasRelayedReply && (current.replyEnd != nil || current.isIdempotent)
-        guard current.isStatement, !didNotRun else { return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason) }
+        guard current.isStatement, !didNotRun else {
+            return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
+        }
         let wasAutocommitOff = session.isAutocommitOff
         let lostOtherState = !session.masterOnlyPins.subtracting(wasAutocommitOff ? [.transaction, .autocommitOff] : .transaction).isEmpty
         // With autocommit off, the statement may have begun a transaction.

@@ -72,7 +72,8 @@ package struct SessionState {
 
     /// Returns the prepared statements that the session can execute. A slave prepares on the master, except in a READ ONLY transaction.
     package func preparedStatements(role: Role) -> PreparedStatements {
-        role == .master || local.inTransaction || forwarding.session.preparedStatements.isEmpty ? local.preparedStatements : forwarding.session.preparedStatements
+        role == .master || local.inTransaction || forwarding.session.preparedStatements.isEmpty
+            ? local.preparedStatements : forwarding.session.preparedStatements
     }
 
     /// Returns the status flags for a reply.
@@ -107,7 +108,9 @@ package struct SessionState {
         let setsNames = SQLText.firstWords(2, of: statement.sql) == "SET NAMES" && !statement.sql.contains(UInt8(ascii: ","))
         if statement.classification.statementCount == 1, statement.classification.database != nil || setsNames { return [] }
         isAutocommitOffPending = false
-        if statement.classification.transactionVerb == .setAutocommit(true), statement.setsOnlyAutocommit, statement.sql.count < 64, !statement.mentionsDefault {
+        if statement.classification.transactionVerb == .setAutocommit(true), statement.setsOnlyAutocommit, statement.sql.count < 64,
+            !statement.mentionsDefault
+        {
             return []
         }
         switch (context.node.role, context.connection.status) {
@@ -134,7 +137,8 @@ package struct SessionState {
     package mutating func suspendConnection() { suspendConnection(autocommitOff: local.pins.contains(.autocommitOff), hadConnection: true) }
 
     private mutating func suspendConnection(autocommitOff: Bool, hadConnection: Bool) {
-        local.recordSuspension(replaying: forwarding.session.setStatements + (autocommitOff ? [Statement.autocommitOffSQL] : []), hadConnection: hadConnection)
+        local.recordSuspension(
+            replaying: forwarding.session.setStatements + (autocommitOff ? [Statement.autocommitOffSQL] : []), hadConnection: hadConnection)
     }
 
     /// Adapts the session to a change of role or a closed connection since its last statement. Returns an error if state was lost.
@@ -161,7 +165,9 @@ package struct SessionState {
             }
             guard isPinned || connection.holdsServerLocks else { return ([], nil) }
             // A forwarding slave replays the settings itself, once it learns that this node is no longer master.
-            guard hasOnlySettings, isForwarded ? node.role == .slave : !forwarding.session.isPinnedToMaster else { return loseAllState(before: kind()) }
+            guard hasOnlySettings, isForwarded ? node.role == .slave : !forwarding.session.isPinnedToMaster else {
+                return loseAllState(before: kind())
+            }
             let isAutocommitOff = local.pins.contains(.autocommitOff)
             if movesToMaster { forwarding.autocommitChanged(isOff: isAutocommitOff) }
             suspendConnection(autocommitOff: node.role == .master && isAutocommitOff, hadConnection: true)
@@ -234,7 +240,9 @@ package struct SessionState {
             !statement.setsOnlyAutocommit
         else { return }
         // Two kinds of SET cannot be replayed: one that applies only once, and one that ran as a prepared statement, which its connection owns.
-        guard forwarding.session.canRecordSetting, !kind.setsOneShotValue, !kind.sessionFacts.contains(.executesPrepared) else { return local.recordUnreplayableSetting() }
+        guard forwarding.session.canRecordSetting, !kind.setsOneShotValue, !kind.sessionFacts.contains(.executesPrepared) else {
+            return local.recordUnreplayableSetting()
+        }
         forwarding.recordSetStatement(statement.sql, newMode: nil)
     }
 
@@ -264,7 +272,9 @@ package struct SessionState {
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {
             // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks up the outcome itself.
             execution.commitID = transactionIDs.openOnMasterID
-            if transactionIDs.openOnMasterID == nil, forwarding.session.hasWritten { execution.precedingSteps = [.commitID(.makeRandom(prefix: "commit"))] }
+            if transactionIDs.openOnMasterID == nil, forwarding.session.hasWritten {
+                execution.precedingSteps = [.commitID(.makeRandom(prefix: "commit"))]
+            }
         }
         return execution
     }
@@ -306,7 +316,9 @@ package struct SessionState {
         _ lost: PinReasons, during kind: Classification, refusal: ReplyError.Code? = nil, isTransactionOpen: Bool = false, mayHaveRun: Bool = true
     ) {
         guard !isForwarded else { return }
-        stateLoss = StateLoss(lost, during: kind, refusal: refusal, isTransactionOpen: isTransactionOpen, mayHaveRun: mayHaveRun, turn: clientTurnCount) ?? stateLoss
+        stateLoss =
+            StateLoss(lost, during: kind, refusal: refusal, isTransactionOpen: isTransactionOpen, mayHaveRun: mayHaveRun, turn: clientTurnCount)
+            ?? stateLoss
     }
 
     /// Decides whether a statement may run after session state was lost. Clears the recorded loss unless the statement is refused.

@@ -40,7 +40,9 @@ package struct TransactionIDPlan: Equatable {
     private static func refusalReason(_ kind: Classification, _ pins: PinReasons, _ features: TransactionFeatures) -> String? {
         if kind.statementCount > 1 { return "this is more than one statement" }
         if kind.transactionVerb == .xa || features.contains(.xa) { return "an XA transaction has an id of its own" }
-        if kind.sessionFacts.contains(.implicitlyCommits) || kind.classes.contains(.serverAdministration) { return "this statement commits by itself" }
+        if kind.sessionFacts.contains(.implicitlyCommits) || kind.classes.contains(.serverAdministration) {
+            return "this statement commits by itself"
+        }
         if kind.classes.contains(.transaction), kind.transactionVerb == nil { return "this statement ends transactions itself" }
         if kind.classes.contains(.opaque) { return "the node can't tell what this statement does" }
         if kind.sessionFacts.contains(.readsDiagnostics) { return "this statement asks about the one before it" }

@@ -1,6 +1,5 @@
 package import Authentication
 package import ClusterModel
-import MariaDBConnector
 package import MySQLProtocol
 package import TextProtocol
 
@@ -71,7 +70,8 @@ extension ClientRequest {
                 )
                 var long: [StatementValues.LongData] = []
                 while !reader.unreadBytes.isEmpty {
-                    long.append(StatementValues.LongData(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
+                    long.append(
+                        StatementValues.LongData(parameter: try reader.integer(UInt16.self), bytes: [UInt8](try reader.lengthEncodedString())))
                 }
                 let values = StatementValues(
                     kind, payload: payload, long: long, database: hasDatabase ? database : nil, cursor: cursor == 0 ? nil : cursor)

@@ -23,7 +23,9 @@ struct RequestPipeline {
     init(_ environment: SessionEnvironment) { self.environment = environment }
 
     var isEmpty: Bool { queuedRequests.isEmpty }
-    var isFull: Bool { hasQueuedLogin || queuedRequests.count >= environment.settings.limits.pipelinedRequestsMax || queuedBytes > Self.queuedBytesMax }
+    var isFull: Bool {
+        hasQueuedLogin || queuedRequests.count >= environment.settings.limits.pipelinedRequestsMax || queuedBytes > Self.queuedBytesMax
+    }
 
     /// The next request, if it is a text statement.
     var nextStatement: [UInt8]? { if case .statement(let sql, .text)? = queuedRequests.first { sql } else { nil } }
@@ -31,7 +33,8 @@ struct RequestPipeline {
     /// Queues the request, or an error in its place if the memory for requests is used up.
     mutating func append(_ request: ClientRequest) {
         let bytes = request.byteCount
-        let fits = bytes <= Self.budgetExemptBytes || environment.sharedState.requestBytes - bytesChargedToBudget + bytes <= environment.allRequestBytesMax
+        let fits =
+            bytes <= Self.budgetExemptBytes || environment.sharedState.requestBytes - bytesChargedToBudget + bytes <= environment.allRequestBytesMax
         guard fits else { return appendMemoryError() }
         (queuedBytes, lastReceivedNumber) = (queuedBytes + bytes, lastReceivedNumber + 1)
         queuedRequests.append(request)

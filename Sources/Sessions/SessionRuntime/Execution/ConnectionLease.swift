@@ -36,7 +36,9 @@ final class ConnectionLease {
     func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { query(Array(sql.utf8), done: done) }
 
     /// Clears all session state from the connection.
-    func resetConnection(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) { connection.resetSession { [self] in if isActive { done($0) } } }
+    func resetConnection(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        connection.resetSession { [self] in if isActive { done($0) } }
+    }
 
     // MARK: Commits
 
@@ -66,11 +68,13 @@ final class ConnectionLease {
     ///
     /// - Parameter seen: the position that the commit was first seen to wait for, and the number of checks that saw it since.
     func scheduleCommitTimeoutCheck(seen: (position: Position, checks: Int)? = nil, timedOut: @escaping (Position) -> Void) {
-        commitCheckTimer = environment.loop.after(milliseconds: max(1, environment.settings.replication.ackTimeoutMs / Self.checksPerAckTimeout)) { [self] in
+        commitCheckTimer = environment.loop.after(milliseconds: max(1, environment.settings.replication.ackTimeoutMs / Self.checksPerAckTimeout)) {
+            [self] in
             let state = "(SELECT state FROM information_schema.processlist WHERE id=\(connection.connectionID))"
             environment.administratorConnection.query("SELECT \(state) AS state, @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
                 guard commitCheckTimer != nil else { return }
-                guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""), let held = environment.appliedPosition.quorumLimit,
+                guard case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""),
+                    let held = environment.appliedPosition.quorumLimit,
                     Self.commitWaitStates.contains(found["state"] ?? ""), position > held
                 else { return scheduleCommitTimeoutCheck(timedOut: timedOut) }
                 let now = seen.flatMap { held < $0.position ? ($0.position, $0.checks + 1) : nil } ?? (position, 1)

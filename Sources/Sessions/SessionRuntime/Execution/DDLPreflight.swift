@@ -1,8 +1,6 @@
 import ClusterModel
-import EventLoop
 import MariaDBConnector
 import MySQLProtocol
-import NodeCore
 import SessionMachine
 import StatementGate
 
@@ -39,7 +37,8 @@ struct DDLPreflight {
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
             // LOCK TABLES would commit an open transaction, and release the session's other locks.
-            guard !connection.inTransaction, !pins.contains(.tableLocks), conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName }) else {
+            guard !connection.inTransaction, !pins.contains(.tableLocks), conditions.allSatisfy({ $0.quotedTableName == condition.quotedTableName })
+            else {
                 return done(refusal)
             }
             lockTableAndCheckRows(condition) { done($0 ? .allowedUnderLock : refusal) }
@@ -69,7 +68,9 @@ struct DDLPreflight {
     /// Uses the administrator's connection, because the client may not see all databases.
     private func checkNoForeignKeyReferences(_ condition: TablePrecondition, _ done: @escaping (Bool?) -> Void) {
         let schema = SQLText.hexLiteral(condition.database ?? [], in: connection.charset)
-        environment.administratorConnection.query("SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)") {
+        environment.administratorConnection.query(
+            "SELECT COUNT(*) FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE UNIQUE_CONSTRAINT_SCHEMA=\(schema)"
+        ) {
             if lease.isActive { done((try? $0.get())?.firstField == "0") }
         }
     }
@@ -91,7 +92,9 @@ struct DDLPreflight {
 
     private func sortTableRows(_ condition: TablePrecondition, _ done: @escaping (Bool) -> Void) {
         lease.query(RowOrder.columnsQuery(condition, connection.charset)) { result in
-            guard let order = (try? result.get()).flatMap({ RowOrder(condition.quotedTableName, numbered: condition.autoIncrementColumn, $0) }) else { return done(false) }
+            guard let order = (try? result.get()).flatMap({ RowOrder(condition.quotedTableName, numbered: condition.autoIncrementColumn, $0) }) else {
+                return done(false)
+            }
             lease.query(order.determinismCheckSQL) { result in
                 guard (try? result.get())?.firstField == "1" else { return done(false) }
                 lease.query(order.alterOrderBySQL) { done((try? $0.get()) != nil) }
@@ -109,7 +112,9 @@ extension TablePrecondition {
         let schema = database.map { SQLText.hexLiteral($0, in: charset) } ?? "DATABASE()"
         let name = SQLText.hexLiteral(table, in: charset)
         let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(name)"
-        let dropped = droppedKeyAndColumnNames.isEmpty ? "" : " AND INDEX_NAME NOT IN (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ",")))"
+        let dropped =
+            droppedKeyAndColumnNames.isEmpty
+            ? "" : " AND INDEX_NAME NOT IN (\(droppedKeyAndColumnNames.map { SQLText.hexLiteral($0, in: charset) }.joined(separator: ",")))"
         let droppedColumns =
             droppedKeyAndColumnNames.isEmpty
             ? ""

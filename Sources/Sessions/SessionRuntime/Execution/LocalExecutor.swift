@@ -9,7 +9,9 @@ import StatementGate
 /// Runs a session's statements on this node's own database: chooses a connection and brings it into the session's state.
 final class LocalExecutor: StatementExecutor {
     /// A statement with one of these facts may see state that another session's previous statement left in the connection.
-    private static let factsSeeingLastStatement: SessionFacts = [.readsDiagnostics, .readsUserVariable, .callsRoutine, .callsFunction, .executesPrepared]
+    private static let factsSeeingLastStatement: SessionFacts = [
+        .readsDiagnostics, .readsUserVariable, .callsRoutine, .callsFunction, .executesPrepared,
+    ]
     /// A statement with one of these facts may see sequence values that any earlier statement left, even through a default or a trigger.
     private static let factsSeeingSequenceValues: SessionFacts = [.readsLastSequenceValue, .advancesSequence]
     /// ER_BAD_DB_ERROR
@@ -44,7 +46,9 @@ final class LocalExecutor: StatementExecutor {
 
     func execute(_ execution: Execution, done: @escaping (ExecutionOutcome) -> Void) {
         var statement = LocalStatement(execution.statement, replies: scope.replies, done: done)
-        (statement.transactionIDPlan, statement.unknownTableError, statement.mayBeRerouted) = (execution.transactionIDPlan, execution.unknownTableError, true)
+        (statement.transactionIDPlan, statement.unknownTableError, statement.mayBeRerouted) = (
+            execution.transactionIDPlan, execution.unknownTableError, true
+        )
         run(statement)
     }
 
@@ -58,7 +62,9 @@ final class LocalExecutor: StatementExecutor {
         if !statement.classification.sessionFacts.contains(.readsDiagnostics) { connection.releaseDiagnosticsConnection() }
         // The node has no privileged accounts in an external database. Pending settings must first be replayed on the session's own connection.
         if scope.identity.account == nil, scope.localState.settingsToReplay == nil, environment.settings.database.mode == .private {
-            if privilegedConnections == nil, statement.classification.adminScope != nil { privilegedConnections = PrivilegedConnections(scope, connection, self) }
+            if privilegedConnections == nil, statement.classification.adminScope != nil {
+                privilegedConnections = PrivilegedConnections(scope, connection, self)
+            }
             if privilegedConnections?.handleIfPrivileged(statement) == true { return }
         }
         if let lease = connection.leaseDiagnosticsConnection(for: statement.statement) { return prepareConnectionAndRun(lease, for: statement) }
@@ -68,7 +74,8 @@ final class LocalExecutor: StatementExecutor {
     func runOnSessionConnection(_ statement: LocalStatement) {
         let readsDiagnostics = statement.classification.sessionFacts.contains(.readsDiagnostics)
         if !readsDiagnostics {
-            lastRepeatableRead = connection.pinnedConnection == nil && !scope.state.isDriverClient && statement.classification.isPlainRead ? statement.statement : nil
+            lastRepeatableRead =
+                connection.pinnedConnection == nil && !scope.state.isDriverClient && statement.classification.isPlainRead ? statement.statement : nil
         }
         if let pinned = connection.pinnedConnection { return prepareConnectionAndRun(connection.beginLease(on: pinned), for: statement) }
         if scope.localState.isBoundToLogin { return statement.refuse(.loginConnectionLost) }
@@ -81,14 +88,16 @@ final class LocalExecutor: StatementExecutor {
         sharedReads.lastSharedStatement = nil
         // A USE can start from a connection in any database.
         let database = scope.localState.database ?? (statement.statement.onlyChangesDatabase && scope.localState.settingsToReplay == nil ? [] : nil)
-        connection.acquireLease(for: statement, account: connection.loginAccount, database: database, preferred: connection.lastPooledConnectionID) { [self] in
+        connection.acquireLease(for: statement, account: connection.loginAccount, database: database, preferred: connection.lastPooledConnectionID) {
+            [self] in
             prepareConnectionAndRun($0, for: statement)
         }
     }
 
     /// Answers a driver's first USE without the server, if the same account recently used that database. Returns whether it answered.
     private func answerInitialUseIfKnown(_ statement: LocalStatement) -> Bool {
-        guard scope.state.isDriverClient, !scope.localState.hasRunStatement, statement.statement.onlyChangesDatabase, scope.localState.settingsToReplay == nil,
+        guard scope.state.isDriverClient, !scope.localState.hasRunStatement, statement.statement.onlyChangesDatabase,
+            scope.localState.settingsToReplay == nil,
             let name = statement.classification.database, environment.pool.wasRecentlyUsed(in: name, connection.loginAccount)
         else { return false }
         scope.localState.database = name
@@ -127,7 +136,8 @@ final class LocalExecutor: StatementExecutor {
 
     private func mayRevealLeftoverState(_ leased: MariaDBConnection, to facts: SessionFacts, wasOthers: Bool) -> Bool {
         if wasOthers,
-            leased.needsReset || leased.hasDiagnostics || !facts.isDisjoint(with: Self.factsSeeingLastStatement) || environment.sharedState.sessionViewFlag.mayExist
+            leased.needsReset || leased.hasDiagnostics || !facts.isDisjoint(with: Self.factsSeeingLastStatement)
+                || environment.sharedState.sessionViewFlag.mayExist
         {
             return true
         }
@@ -177,7 +187,8 @@ final class LocalExecutor: StatementExecutor {
     // MARK: Other requests
 
     func storeCommitID(_ id: TransactionID, done: @escaping (ReplyError?) -> Void) {
-        guard let pinned = connection.pinnedConnection, connection.lease == nil, pinned.inTransaction, pinned.transaction == nil, scope.state.acceptsCommitID
+        guard let pinned = connection.pinnedConnection, connection.lease == nil, pinned.inTransaction, pinned.transaction == nil,
+            scope.state.acceptsCommitID
         else { return done(ReplyError(.badRequest, "no transaction is open here that could get an id")) }
         TransactionIDRecorder(scope: scope, connections: connection, lease: connection.beginLease(on: pinned)).storeBeforeCommit(id, done: done)
     }

@@ -1,6 +1,4 @@
-import EventLoop
 import MariaDBConnector
-import NodeCore
 
 /// Holds connections whose commits are still waiting after their clients got an error or disconnected. Each is closed when its commit ends.
 final class OrphanedCommits {

@@ -42,7 +42,11 @@ final class PrivilegedConnections {
         let kind = statement.classification
         if kind.sessionFacts.contains(.readsDiagnostics), ranLastStatement {
             let lease = statement.statement.readsOnlyWarnings ? connections.leaseDiagnosticsConnection(for: statement.statement) : nil
-            if let lease { executor.prepareConnectionAndRun(lease, for: parkOwnConnection(for: statement)) } else { statement.refuse(.diagnosticsGone) }
+            if let lease {
+                executor.prepareConnectionAndRun(lease, for: parkOwnConnection(for: statement))
+            } else {
+                statement.refuse(.diagnosticsGone)
+            }
             return true
         }
         ranLastStatement = false
@@ -73,7 +77,9 @@ final class PrivilegedConnections {
         return true
     }
 
-    func close() { for parked in [parkedOwnConnection.take(), lockHoldingConnection.take()] { if let parked { environment.pool.discard(parked.connection) } } }
+    func close() {
+        for parked in [parkedOwnConnection.take(), lockHoldingConnection.take()] { if let parked { environment.pool.discard(parked.connection) } }
+    }
 
     /// Returns MariaDB's error for a statement that would wait for its own session's locks.
     private func lockConflictError(of kind: Classification, with locks: PinReasons) -> ReplyError? {
@@ -190,7 +196,9 @@ final class PrivilegedConnections {
     private func copySettings(to lease: ConnectionLease, for statement: LocalStatement, done: @escaping (DatabaseError?) -> Void) {
         guard let parkedOwnConnection else { return done(nil) }
         // In an account statement, `@host` is not a variable.
-        let names = statement.classification.adminScope == .server ? statement.classification.userVariables.map { [UInt8(ascii: "@")] + SQLText.quoted(name: $0) } : []
+        let names =
+            statement.classification.adminScope == .server
+            ? statement.classification.userVariables.map { [UInt8(ascii: "@")] + SQLText.quoted(name: $0) } : []
         let separator = Array(", ".utf8)
         parkedOwnConnection.connection.query(Array(Self.lexicalSettingsSQL.utf8) + names.flatMap { separator + $0 }) { result in
             guard lease.isActive else { return }

@@ -99,7 +99,9 @@ final class ReplyStream: ResultSink {
         guard !discardsResults else { return }
         hasSentToClient = true
         var end = end
-        (end.position, end.hasMoreResults) = (gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.value), more)
+        (end.position, end.hasMoreResults) = (
+            gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.value), more
+        )
         replies.ended(end)
     }
 }

@@ -1,7 +1,5 @@
-import EventLoop
 import MariaDBConnector
 import MySQLProtocol
-import NodeCore
 import StatementGate
 
 /// Sorts a table without an ordering key by all of its columns, before DDL whose result depends on the row order. The sort is replicated as
@@ -53,14 +51,16 @@ struct RowOrder {
             doubts += Array(" OR COUNT(DISTINCT CAST(".utf8) + column.name + Array(" AS BINARY))>1".utf8)
             doubts += Array(" OR MAX(CHAR_LENGTH(".utf8) + column.name + Array("))>\(Self.sortableCharactersMax)".utf8)
         }
-        return Array("SELECT NOT EXISTS (SELECT 1 FROM ".utf8) + quotedTableName + Array(" GROUP BY ".utf8) + columnListSQL + Array(" HAVING ".utf8) + doubts
+        return Array("SELECT NOT EXISTS (SELECT 1 FROM ".utf8) + quotedTableName + Array(" GROUP BY ".utf8) + columnListSQL + Array(" HAVING ".utf8)
+            + doubts
             + Array(")".utf8)
     }
 
     private var columnListSQL: [UInt8] { Array(columns.map(\.name).joined(separator: [UInt8(ascii: ",")])) }
 
     var alterOrderBySQL: [UInt8] {
-        Array("ALTER TABLE ".utf8) + quotedTableName + Array(" ORDER BY ".utf8) + (autoIncrementColumn.map { SQLText.quoted(name: $0) + Array(" DESC,".utf8) } ?? [])
+        Array("ALTER TABLE ".utf8) + quotedTableName + Array(" ORDER BY ".utf8)
+            + (autoIncrementColumn.map { SQLText.quoted(name: $0) + Array(" DESC,".utf8) } ?? [])
             + columnListSQL
     }
 }

@@ -32,10 +32,13 @@ final class SessionConnection {
 
     /// The account and options that the session's connections log in with.
     var loginAccount: DatabaseAccount? {
-        scope.state.loginOptions.isAllDefaults ? scope.identity.account : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.loginOptions)
+        scope.state.loginOptions.isAllDefaults
+            ? scope.identity.account : (scope.identity.account ?? environment.clientAccount)?.with(scope.state.loginOptions)
     }
 
-    var lexicalMode: LexicalMode { pinnedConnection.map { modeCache.mode(of: $0, default: defaultLexicalMode) } ?? suspendedSettingEffects?.mode ?? defaultLexicalMode }
+    var lexicalMode: LexicalMode {
+        pinnedConnection.map { modeCache.mode(of: $0, default: defaultLexicalMode) } ?? suspendedSettingEffects?.mode ?? defaultLexicalMode
+    }
 
     private var defaultLexicalMode: LexicalMode {
         var mode = scope.state.loginOptions.sqlMode.map { LexicalMode(sqlMode: $0) } ?? environment.lexicalMode
@@ -47,7 +50,9 @@ final class SessionConnection {
     var sessionOverrides: SessionOverrides {
         if pinnedConnection == nil, let suspendedSettingEffects { return suspendedSettingEffects.shape }
         let defaults = environment.defaults
-        let changed = pinnedConnection?.sessionVariables.filter { !SessionVariables.kinds(affectedBy: $0.key).isEmpty && defaults.variableDefaults.differs($0.key, $0.value) }
+        let changed = pinnedConnection?.sessionVariables.filter {
+            !SessionVariables.kinds(affectedBy: $0.key).isEmpty && defaults.variableDefaults.differs($0.key, $0.value)
+        }
         return SessionOverrides(variables: changed?.keys.sorted() ?? [], sqlMode: pinnedConnection?.sqlMode ?? defaults.sqlMode)
     }
 
@@ -169,7 +174,9 @@ final class SessionConnection {
     }
 
     /// If the SET fails, the connection is closed, so that no statement runs under autocommit.
-    func switchAutocommitOff() { pinnedConnection?.query(Statement.autocommitOffSQL) { [weak pinnedConnection] in if case .failure = $0 { pinnedConnection?.close() } } }
+    func switchAutocommitOff() {
+        pinnedConnection?.query(Statement.autocommitOffSQL) { [weak pinnedConnection] in if case .failure = $0 { pinnedConnection?.close() } }
+    }
 
     func releaseDiagnosticsConnection() { if let connection = diagnosticsConnection.take() { environment.pool.release(connection) } }
 
@@ -225,7 +232,9 @@ final class SessionConnection {
     func reset(keepsLogin: Bool) {
         precondition(lease == nil, "a session is reset between statements")
         if let pinnedConnection, keepsLogin, scope.localState.isBoundToLogin {
-            environment.pool.resetSession(pinnedConnection) { [self] in if case .failure = $0, self.pinnedConnection === pinnedConnection { discardWithSessionState(pinnedConnection) } }
+            environment.pool.resetSession(pinnedConnection) { [self] in
+                if case .failure = $0, self.pinnedConnection === pinnedConnection { discardWithSessionState(pinnedConnection) }
+            }
         } else {
             closePinnedConnection()
         }

@@ -20,7 +20,8 @@ struct StatementRunner {
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
         guard environment.role == .master else { return execute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
-        guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty else {
+        guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty
+        else {
             return execute(statement, lease)
         }
         let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.localState.pins)
@@ -89,13 +90,15 @@ struct StatementRunner {
         if facts.contains(.readsLastGTID), connection.lastGTID != scope.localState.lastGTID {
             // Recording the effects pins the session to this connection, so that `@@last_gtid` is correct after the session's next write.
             recordEffects(of: statement, on: connection)
-            let own = scope.localState.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
+            let own =
+                scope.localState.lastGTID.map { "the session's last one is \($0), as its reply said (gtid=)" } ?? "the session has written nothing"
             let message = "@@last_gtid is another session's on this database connection: \(own); it is correct after the next write"
             return refuse(statement, ReplyError(.diagnosticsGone, message))
         }
         lease.mayCommit = statement.classification.mayCommit
         if !facts.contains(.readsDiagnostics) { restoreInsertID(on: connection) }
-        let stream = ReplyStream(statement, isDriver: scope.state.isDriverClient, applied: environment.appliedPosition, connection: connection) { stream, end in
+        let stream = ReplyStream(statement, isDriver: scope.state.isDriverClient, applied: environment.appliedPosition, connection: connection) {
+            stream, end in
             guard let plan = statement.transactionIDPlan else {
                 ids.trackIDAfterStatement(statement, end, stream)
                 return statementEnded(statement, end, stream, lease)
@@ -124,11 +127,15 @@ struct StatementRunner {
         lease.replyStream = nil
         lease.cancelCommitTimeoutCheck()
         if let gtid = stream.gtid { scope.localState.lastGTID = gtid }
-        if case .success = end, statement.classification.sessionFacts.contains(.setsCharset), let name = Charsets.unreadableCharset(of: lease.connection) {
+        if case .success = end, statement.classification.sessionFacts.contains(.setsCharset),
+            let name = Charsets.unreadableCharset(of: lease.connection)
+        {
             let message = "in the character set \(name) the node can't tell where names end, so the session was set back to utf8mb4; use utf8mb4"
             return failAfterExecution(statement, ReplyError(.unknownStatement, message), stream, lease)
         }
-        let unreported = statement.classification.sessionFacts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
+        let unreported =
+            statement.classification.sessionFacts.contains(.setsSessionVariable)
+            ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
         guard !unreported.isEmpty else { return reloadDefaultsAndConclude(statement, end, stream, lease) }
         lease.connection.read(variables: unreported) { if lease.isActive { reloadDefaultsAndConclude(statement, end, stream, lease) } }
     }
@@ -166,7 +173,9 @@ struct StatementRunner {
         if result.warningCount > 0 { connection.hasDiagnostics = true }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         if stream.insertID != 0 {
-            (scope.localState.lastInsertID, connection.insertID, connection.insertIDOwner) = (stream.insertID, stream.insertID, scope.identity.clientNumber)
+            (scope.localState.lastInsertID, connection.insertID, connection.insertIDOwner) = (
+                stream.insertID, stream.insertID, scope.identity.clientNumber
+            )
         }
         recordEffects(of: statement, on: connection)
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.needsReset = true }
@@ -207,7 +216,8 @@ struct StatementRunner {
         }
         let isRolledBack = pins == .transaction && !statement.classification.mayCommitTransaction
         // A KILL that ended its own connection did so on purpose, so it gets the server's error.
-        stream.sendError(statement.classification.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
+        stream.sendError(
+            statement.classification.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
         statement.onOutcome(.failed(.node(.connectionLost)))
     }
 
@@ -225,7 +235,8 @@ struct StatementRunner {
 
     private func handleReadOnlyError(_ statement: LocalStatement, _ stream: ReplyStream, _ lease: ConnectionLease) {
         // Part of a multi-statement request or a procedure may have taken effect.
-        let isSingle = statement.classification.statementCount == 1 && !statement.classification.sessionFacts.contains(.callsRoutine) && stream.gtid == nil
+        let isSingle =
+            statement.classification.statementCount == 1 && !statement.classification.sessionFacts.contains(.callsRoutine) && stream.gtid == nil
         let mayBeRerouted = statement.mayBeRerouted && isSingle && !scope.localState.inTransaction && !stream.hasSentToClient
         recordEffects(of: statement, on: lease.connection)
         connections.pinOrReleaseConnection()

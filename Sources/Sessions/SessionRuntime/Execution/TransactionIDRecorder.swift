@@ -26,11 +26,16 @@ struct TransactionIDRecorder {
     // MARK: Before the statement
 
     func needsPreparation(before statement: LocalStatement) -> Bool {
-        transactionIDInDoubt(before: statement) != nil || statement.transactionIDPlan?.step == .begin || statement.transactionIDPlan?.step == .storeBefore
+        transactionIDInDoubt(before: statement) != nil || statement.transactionIDPlan?.step == .begin
+            || statement.transactionIDPlan?.step == .storeBefore
     }
 
     private func transactionIDInDoubt(before statement: LocalStatement) -> TransactionID? {
-        if case .inDoubt(let id) = scope.localState.transactionIDStatus, !statement.classification.sessionFacts.contains(.readsDiagnostics) { id } else { nil }
+        if case .inDoubt(let id) = scope.localState.transactionIDStatus, !statement.classification.sessionFacts.contains(.readsDiagnostics) {
+            id
+        } else {
+            nil
+        }
     }
 
     /// Does the next step that must precede the statement, then calls `proceed` with the updated plan. Refuses the statement if the step fails.
@@ -108,7 +113,11 @@ struct TransactionIDRecorder {
     func trackIDAfterStatement(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream) {
         guard let id = connection.transaction?.id else { return }
         if lease.isActive, case .failure(let error) = end, !statement.classification.endsTransaction {
-            if error.lostConnection { scope.localState.markTransactionIDBroken(.transactionGone(id)) } else { scope.localState.markTransactionIDInDoubt(id) }
+            if error.lostConnection {
+                scope.localState.markTransactionIDBroken(.transactionGone(id))
+            } else {
+                scope.localState.markTransactionIDInDoubt(id)
+            }
         }
         outcomes.statementEnded(statement.classification, on: connection, succeeded: (try? end.get()) != nil, gtid: stream.gtid)
     }
@@ -186,7 +195,9 @@ struct TransactionIDRecorder {
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError) {
         let hadState = !scope.localState.pins.isEmpty
-        if scope.localState.inTransaction, let id = connection.transaction?.id ?? statement.transactionIDPlan?.id { scope.localState.markTransactionIDBroken(.transactionGone(id)) }
+        if scope.localState.inTransaction, let id = connection.transaction?.id ?? statement.transactionIDPlan?.id {
+            scope.localState.markTransactionIDBroken(.transactionGone(id))
+        }
         connections.discardWithSessionState(connection)
         statement.refuse(hadState ? .localConnectionLost(error, hadState: true) : error.replyBeforeStatement)
     }

@@ -55,7 +55,9 @@ enum ForwardedReply {
 }
 
 extension PayloadReader {
-    fileprivate mutating func lengthEncodedText() throws(TruncatedPayloadError) -> String { String(decoding: try lengthEncodedString(), as: UTF8.self) }
+    fileprivate mutating func lengthEncodedText() throws(TruncatedPayloadError) -> String {
+        String(decoding: try lengthEncodedString(), as: UTF8.self)
+    }
 }
 
 extension [UInt8] {

@@ -87,7 +87,8 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             this.dialer = nil
             do {
                 let environment = this.environment
-                this.connection = try ForwardedConnection(environment.loop, try result.get(), environment.sharedState.encryption, to: "\(master)", this)
+                this.connection = try ForwardedConnection(
+                    environment.loop, try result.get(), environment.sharedState.encryption, to: "\(master)", this)
                 this.perform(this.scope.state.forwarding.connected())
             } catch {
                 this.reportConnectionLoss("\(master): \(error)")

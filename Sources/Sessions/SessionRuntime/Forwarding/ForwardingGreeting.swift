@@ -12,7 +12,9 @@ enum ForwardingGreeting {
         guard version == Self.version else {
             return ReplyError(.badRequest, "the nodes are of different versions, so writes can't be forwarded: upgrade them all")
         }
-        guard node.statementRole == .master else { return ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterDescription)") }
+        guard node.statementRole == .master else {
+            return ReplyError(.notMaster, "this node is not the master; the master is at \(node.masterDescription)")
+        }
         guard node.removedNodeIDs.contains(slave) else { return nil }
         return ReplyError(.removed, "node \(slave) was removed from the cluster; to join again it needs an empty data directory")
     }

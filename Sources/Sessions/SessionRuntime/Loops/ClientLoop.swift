@@ -1,5 +1,4 @@
 import CSystem
-import ClusterModel
 package import EventLoop
 package import NodeConfig
 import NodeCore

@@ -45,7 +45,8 @@ import Telemetry
         self.currentFacts = facts
         let settings = context.settings
         sharedState = SharedClientState(
-            context.appliedPosition, context.encryption, connectionsMax: settings.pool.connectionsMax, outputBytes: settings.limits.totalOutputBytesMax,
+            context.appliedPosition, context.encryption, connectionsMax: settings.pool.connectionsMax,
+            outputBytes: settings.limits.totalOutputBytesMax,
             loops: threads.clientThreads.count)
         privilegeWatch = PrivilegeWatch(context.loop, sharedState.privilegeGeneration)
         viewDetector = SessionViewDetector(context.database.control, sharedState.sessionViewFlag)
@@ -132,7 +133,9 @@ import Telemetry
     // MARK: The database
 
     /// Sets the target of each loop's administrator connection. Nil means that the database is down.
-    package func setAdministratorTarget(by administrator: DatabaseTarget?) { broadcast { $0.environment.administratorConnection.setTarget(administrator) } }
+    package func setAdministratorTarget(by administrator: DatabaseTarget?) {
+        broadcast { $0.environment.administratorConnection.setTarget(administrator) }
+    }
 
     package func databaseStarted() { viewDetector.databaseStarted() }
 
@@ -230,7 +233,9 @@ import Telemetry
     }
 
     /// Runs `question` on every loop, after all earlier messages, and collects the results.
-    private func collectFromAllLoops<Value: Sendable>(_ question: @escaping @Sendable (ClientService) -> Value, _ done: @escaping @LoopActor ([Value]) -> Void) {
+    private func collectFromAllLoops<Value: Sendable>(
+        _ question: @escaping @Sendable (ClientService) -> Value, _ done: @escaping @LoopActor ([Value]) -> Void
+    ) {
         let answers = ResultCollector<Value>(allLoops.count, done)
         broadcast { service in
             let value = question(service)

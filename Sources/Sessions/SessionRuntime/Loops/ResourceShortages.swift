@@ -1,7 +1,3 @@
-import EventLoop
-import NodeCore
-import NodeLogging
-
 /// Tracks the resources that the node recently ran out of, causing it to reject or delay clients.
 package struct ResourceShortages: Sendable {
     package enum Kind: CaseIterable, Sendable { case descriptors, clientSlots, databaseConnections, requestMemory, replyMemory }

@@ -1,7 +1,5 @@
 import ClusterModel
 import MariaDBConnector
-import MySQLProtocol
-import NodeCore
 import SessionMachine
 import StatementGate
 
@@ -32,7 +30,10 @@ struct SessionDefaults: Equatable {
     /// The handshake has one byte for the collation ID. If the server's collation has a larger ID, the query returns the first collation of
     /// the same character set instead.
     static let defaultsQuery: String = {
-        let names = SessionVariables.namesWithQueriedDefaults + SessionVariables.globalsAffectingDDL.sorted() + ["sql_mode", "autocommit", "max_allowed_packet"]
+        let names =
+            SessionVariables.namesWithQueriedDefaults + SessionVariables.globalsAffectingDDL.sorted() + [
+                "sql_mode", "autocommit", "max_allowed_packet",
+            ]
         return """
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS value \
             FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_NAME IN (\(names.map { "'\($0)'" }.joined(separator: ","))) \

@@ -69,7 +69,8 @@ package final class SessionEnvironment {
         pool.onPrivilegesChanged = { [weak sharedReadLanes] in sharedReadLanes?.retire() }
         administratorConnection = ControlConnection(loop)
         orphanedCommits = OrphanedCommits(pool)
-        authenticator = Authenticator(nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
+        authenticator = Authenticator(
+            nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
         admin = AdminGateway(nodeView, services.admin, log: log)
         update(facts)
     }
@@ -91,10 +92,16 @@ package final class SessionEnvironment {
     package func update(_ facts: NodeFacts) {
         if facts.settings != settings { pool.limits = Self.poolLimits(facts.settings) }
         nodeView.facts = facts
-        (conditions.role, conditions.roleChangeCount, conditions.knowsMaster) = (facts.statementRole, facts.roleChangeCount, facts.masterAddress != nil)
-        (conditions.isStopping, conditions.hasEverBeenReady, conditions.delaysNewWrites) = (facts.isStopping, facts.hasServedClients, facts.delaysWrites)
+        (conditions.role, conditions.roleChangeCount, conditions.knowsMaster) = (
+            facts.statementRole, facts.roleChangeCount, facts.masterAddress != nil
+        )
+        (conditions.isStopping, conditions.hasEverBeenReady, conditions.delaysNewWrites) = (
+            facts.isStopping, facts.hasServedClients, facts.delaysWrites
+        )
         (conditions.notReadyError, conditions.dataRefusal, conditions.writeRefusal) = (facts.notReadyError, facts.dataRefusal, facts.writeRefusal)
-        (conditions.masterWaitMs, conditions.readYourWritesWaitMs) = (facts.settings.failover.clientWaitForMasterMs, facts.settings.session.readYourWritesTimeoutMs)
+        (conditions.masterWaitMs, conditions.readYourWritesWaitMs) = (
+            facts.settings.failover.clientWaitForMasterMs, facts.settings.session.readYourWritesTimeoutMs
+        )
         conditions.servesReads = facts.servesReads
     }
 
@@ -156,7 +163,9 @@ package final class SessionEnvironment {
     var forwardedRequestBytesMax: Int { packetBytesMax + 4096 }
     /// The memory for the requests of all clients. One request of the largest size always fits.
     var allRequestBytesMax: Int {
-        max(settings.limits.totalRequestBytesMax, settings.limits.requestBytesMax, defaults.maxAllowedPacketBytes > 64 << 20 ? forwardedRequestBytesMax : 0)
+        max(
+            settings.limits.totalRequestBytesMax, settings.limits.requestBytesMax,
+            defaults.maxAllowedPacketBytes > 64 << 20 ? forwardedRequestBytesMax : 0)
     }
     /// The number of further request bytes that one client may buffer now.
     package var availableRequestBytes: Int { max(0, allRequestBytesMax - sharedState.requestBytes) + RequestPipeline.budgetExemptBytes }

@@ -1,6 +1,5 @@
 package import EventLoop
 import MariaDBConnector
-import NodeCore
 
 /// Detects views that read session state such as `LAST_INSERT_ID()`, directly or through a stored function.
 ///

@@ -2,7 +2,6 @@ package import Authentication
 package import EventLoop
 package import LocalDatabase
 package import MariaDBConnector
-import NodeCore
 import Synchronization
 package import TLS
 

@@ -46,7 +46,8 @@ final class MeasuredReplies: ReplySink {
         scope.environment.meter.add(statement, ended, isSlow: isSlow)
         if isSlow { Self.logSlowStatement(statement.digestText(), ended, scope) }
         guard !ended.hasFailed, let setting = statement.setGlobalDigestText else { return }
-        scope.environment.log.logAndAudit("a setting of the database was changed, on this node alone", ["what": setting, "by": scope.identity.auditName])
+        scope.environment.log.logAndAudit(
+            "a setting of the database was changed, on this node alone", ["what": setting, "by": scope.identity.auditName])
     }
 
     private static func logSlowStatement(_ text: String, _ run: StatementMeasurement, _ scope: SessionScope) {

@@ -45,14 +45,18 @@ package struct SessionRow: Sendable {
     /// Builds the rows of `.sessions`, sorted by state and then by the longest time in that state.
     /// - Parameter answer: the result of `busyConnectionsSQL`, or empty if the database did not answer.
     static func makeRows(_ sessions: [SessionRow], _ answer: [[String?]]) -> [[String?]] {
-        let holders = Dictionary(sessions.compactMap { session in session.databaseConnectionID.map { ("\($0)", session.sessionID) } }) { first, _ in first }
+        let holders = Dictionary(sessions.compactMap { session in session.databaseConnectionID.map { ("\($0)", session.sessionID) } }) { first, _ in
+            first
+        }
         var waits: [UInt?: String] = [:]
         for row in answer where row.count == 3 {
             guard let connection = row[0].flatMap({ UInt($0) }) else { continue }
             let lock = row[2].map { "a row lock of " + (holders[$0].map { "session \($0)" } ?? "database connection \($0)") }
             waits[connection] = lock ?? row[1].map { $0.contains("semi-sync") ? "other nodes, to hold its commit" : "the database: \($0)" }
         }
-        let told = sessions.sorted { ($0.state, $1.timeInStateMs) < ($1.state, $0.timeInStateMs) }.prefix(rowCountMax).map { $0.makeCells(waits[$0.databaseConnectionID]) }
+        let told = sessions.sorted { ($0.state, $1.timeInStateMs) < ($1.state, $0.timeInStateMs) }.prefix(rowCountMax).map {
+            $0.makeCells(waits[$0.databaseConnectionID])
+        }
         guard sessions.count > rowCountMax else { return told }
         return told + [Array(repeating: nil, count: columnNames.count - 1) + ["(and \(sessions.count - rowCountMax) more)"]]
     }
@@ -68,7 +72,8 @@ package struct SessionRow: Sendable {
             }
         let wait = waitingFor ?? statement.map { _ in inDatabase ?? "the database" }
         let texts: [String?] = [
-            "\(sessionID)", user, clientAddress, database, "\(connectedForMs)", word, "\(timeInStateMs)", wait, statement?.digestText(readBytesMax: 2 * Self.cellBytesMax),
+            "\(sessionID)", user, clientAddress, database, "\(connectedForMs)", word, "\(timeInStateMs)", wait,
+            statement?.digestText(readBytesMax: 2 * Self.cellBytesMax),
         ]
         return texts.map { $0.map { String(decoding: $0.utf8.prefix(Self.cellBytesMax), as: UTF8.self) } }
     }

@@ -1,5 +1,4 @@
 import ClusterModel
-import NodeCore
 
 /// Caches the GTIDs of the most recent transactions with IDs, and tracks which are not yet stored in the outcomes table.
 struct OutcomeCache {

@@ -1,4 +1,3 @@
-import ClusterModel
 package import EventLoop
 import LocalDatabase
 import MariaDBConnector
@@ -54,7 +53,7 @@ import NodeLogging
 
     /// Starts the periodic maintenance.
     package func startMaintenance() {
-        stopMaintenance()
+        disconnect()
         guard var target = context.adminTarget else { return }
         target.setupStatements += Self.connectionSetupSQL
         connection.setTarget(target)
@@ -64,10 +63,10 @@ import NodeLogging
     package func stopMaintenance() {
         // The database's connections end when the server stops, so none of them can still be committing.
         outcomes.clearAllLostConnections()
-        stopMaintenance()
+        disconnect()
     }
 
-    private func stopMaintenance() {
+    private func disconnect() {
         generation += 1
         isQueryRunning = false
         context.loop.cancel(timer)
@@ -120,7 +119,8 @@ import NodeLogging
         let keepMs = UInt64(context.settings.outcomes.retentionMs)
         let (now, horizon) = (time.uptimeMs(nowMs: EventLoop.nowMs()), time.expiryCutoffMs(keepMs: keepMs, nowMs: EventLoop.nowMs()))
         // A former master's last rows, whose GTIDs it never stored, may be ahead of the clock by up to the retention time.
-        query(OutcomeTable.deleteExpiredSQL(before: horizon, after: now &+ keepMs &+ Self.dayMs, rowsMax: Self.rowsPerStatementMax)) { [self] result in
+        query(OutcomeTable.deleteExpiredSQL(before: horizon, after: now &+ keepMs &+ Self.dayMs, rowsMax: Self.rowsPerStatementMax)) {
+            [self] result in
             isQueryRunning = false
             let isFull = (try? result.get()).map { $0.rows.count == Self.rowsPerStatementMax } ?? false
             nextExpiryAtMs = EventLoop.nowMs() + (isFull ? Self.tickIntervalMs : min(Self.expiryIntervalMs, Int(keepMs) / 4))

@@ -1,8 +1,6 @@
 import ClusterModel
-import EventLoop
 import LocalDatabase
 import MariaDBConnector
-import NodeCore
 import SessionMachine
 import StatementGate
 import Synchronization
@@ -88,6 +86,8 @@ package final class OutcomeRegistry: Sendable {
     // MARK: Cached outcomes
 
     func gtid(of id: TransactionID) -> GTID? { state.withLock { $0.recentOutcomes[id] } }
-    func unstoredEntries(atMost most: Int) -> (entries: [OutcomeCache.Entry], end: Int) { state.withLock { $0.recentOutcomes.unstoredEntries(atMost: most) } }
+    func unstoredEntries(atMost most: Int) -> (entries: [OutcomeCache.Entry], end: Int) {
+        state.withLock { $0.recentOutcomes.unstoredEntries(atMost: most) }
+    }
     func markStored(upTo end: Int) { state.withLock { $0.recentOutcomes.markStored(upTo: end) } }
 }

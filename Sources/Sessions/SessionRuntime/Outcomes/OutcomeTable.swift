@@ -1,6 +1,4 @@
-import BinlogFormat
 import ClusterModel
-import NodeCore
 
 /// The SQL for `ddbnode.outcomes`, the table of committed transaction IDs. Each transaction inserts its own row, so a node has the row if
 /// and only if it has the transaction.

@@ -13,7 +13,9 @@ struct DDLTokens {
 
         var isName: Bool { kind == .word || kind == .quotedName }
 
-        func isCharacter(_ character: Unicode.Scalar) -> Bool { kind == .punctuation && punctuationByte == UInt8(truncatingIfNeeded: character.value) }
+        func isCharacter(_ character: Unicode.Scalar) -> Bool {
+            kind == .punctuation && punctuationByte == UInt8(truncatingIfNeeded: character.value)
+        }
     }
 
     private(set) var elements: [BufferedToken] = []
@@ -26,7 +28,8 @@ struct DDLTokens {
         let word = token.kind == .word ? String(decoding: content.map(lowercased), as: UTF8.self) : ""
         let end = token.range.upperBound + (token.kind == .quotedName || token.kind == .string ? 1 : 0)
         elements.append(
-            BufferedToken(kind: token.kind, word: word, content: content, punctuationByte: token.kind == .punctuation ? token.byte : 0, endOffset: end))
+            BufferedToken(
+                kind: token.kind, word: word, content: content, punctuationByte: token.kind == .punctuation ? token.byte : 0, endOffset: end))
     }
 
     /// Returns the lowercase word at the index, or an empty string if there is none.
@@ -76,12 +79,16 @@ struct DDLTokens {
     }
 
     /// Whether any of the words occurs outside parentheses.
-    func hasTopLevelWord(_ wanted: Set<String>, in range: Range<Int>) -> Bool { topLevelIndices(range).contains { wanted.contains(elements[$0].word) } }
+    func hasTopLevelWord(_ wanted: Set<String>, in range: Range<Int>) -> Bool {
+        topLevelIndices(range).contains { wanted.contains(elements[$0].word) }
+    }
 
     /// Parses `name` or `database.name` at the index and returns it with the next index. Returns nil if there is no identifier.
     func tableName(at index: Int) -> (database: [UInt8]?, table: [UInt8], next: Int)? {
         guard index < elements.count, elements[index].isName else { return nil }
-        guard isCharacter(index + 1, "."), index + 2 < elements.count, elements[index + 2].isName else { return (nil, elements[index].content, index + 1) }
+        guard isCharacter(index + 1, "."), index + 2 < elements.count, elements[index + 2].isName else {
+            return (nil, elements[index].content, index + 1)
+        }
         return (elements[index].content, elements[index + 2].content, index + 3)
     }
 
@@ -136,14 +143,17 @@ struct DDLTokens {
 
     /// Whether the column is a generated column, `AS (expression)`, with a nondeterministic expression.
     func hasNondeterministicExpression(in column: Range<Int>) -> Bool {
-        topLevelIndices(column).contains { word($0) == "as" && isCharacter($0 + 1, "(") && isNondeterministic(in: $0 + 1..<indexAfterParentheses($0 + 1, in: column)) }
+        topLevelIndices(column).contains {
+            word($0) == "as" && isCharacter($0 + 1, "(") && isNondeterministic(in: $0 + 1..<indexAfterParentheses($0 + 1, in: column))
+        }
     }
 
     func hasNondeterministicDefault(in column: Range<Int>) -> Bool {
         topLevelIndices(column).contains { place in
             guard word(place) == "default" else { return false }
             let end =
-                topLevelIndices(place + 1..<column.upperBound).first { Self.defaultTerminators.contains(word($0)) && $0 > place + 1 } ?? column.upperBound
+                topLevelIndices(place + 1..<column.upperBound).first { Self.defaultTerminators.contains(word($0)) && $0 > place + 1 }
+                ?? column.upperBound
             return isNondeterministic(in: place + 1..<end)
         }
     }

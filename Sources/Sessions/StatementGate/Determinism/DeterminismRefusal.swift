@@ -41,7 +41,8 @@ private func explanation(under modes: [String], _ kinds: DDLKinds) -> String? {
     if kinds.contains(.storedProgram), modes.contains(LossySQLMode.affectingStoredPrograms) {
         return "the binlog omits NO_DIR_IN_CREATE from the sql_mode stored with routines, triggers and events; set sql_mode without it"
     }
-    guard !kinds.isDisjoint(with: [.createFromQuery, .storedCreateFromQuery]), let mode = modes.first(where: LossySQLMode.affectingTables.contains) else {
+    guard !kinds.isDisjoint(with: [.createFromQuery, .storedCreateFromQuery]), let mode = modes.first(where: LossySQLMode.affectingTables.contains)
+    else {
         return nil
     }
     return

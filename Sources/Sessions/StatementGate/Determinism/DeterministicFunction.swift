@@ -2,7 +2,8 @@
 package enum DeterministicFunction {
     package static func contains(_ name: String) -> Bool {
         // The many geometry functions are all deterministic, so they are matched by prefix.
-        additionalNames.contains(name) || name.hasPrefix("st_") || name.hasPrefix("mbr") || PureFunction.contains(name) && !nondeterministicNames.contains(name)
+        additionalNames.contains(name) || name.hasPrefix("st_") || name.hasPrefix("mbr")
+            || PureFunction.contains(name) && !nondeterministicNames.contains(name)
     }
 
     package static func isKnownNondeterministic(_ name: String) -> Bool { nondeterministicNames.contains(name) }

@@ -29,7 +29,8 @@ extension StatementParser {
         _ table: (database: [UInt8]?, table: [UInt8], next: Int), _ question: TablePrecondition.Requirement, else otherwise: NondeterminismReason,
         numbered: [UInt8]? = nil
     ) {
-        let look = TablePrecondition(database: table.database, table: table.table, requirement: question, autoIncrementColumn: numbered, failureReason: otherwise)
+        let look = TablePrecondition(
+            database: table.database, table: table.table, requirement: question, autoIncrementColumn: numbered, failureReason: otherwise)
         mergeDeterminism(Determinism(looks: [look]))
     }
 
@@ -87,7 +88,9 @@ extension StatementParser {
         let query = tokens.topLevelIndices(rest).first { Self.queries.contains(tokens.word($0)) } ?? startOfNestedQuery(tokens, rest)
         let options = rest.lowerBound..<(query ?? rest.upperBound)
         let engines = tokens.engines(in: options)
-        if engines.isEmpty, !isInBody, dynamicSQLDepth == 0 { result.determinism.engineInsertionOffset = tokens.elements[rest.lowerBound - 1].endOffset }
+        if engines.isEmpty, !isInBody, dynamicSQLDepth == 0 {
+            result.determinism.engineInsertionOffset = tokens.elements[rest.lowerBound - 1].endOffset
+        }
         recordDDLKinds(engines.isEmpty ? .createWithoutEngine : .createWithEngine)
         if query != nil { recordDDLKinds(createFromQueryKinds) }
         if query != nil, tokens.hasTopLevelWord(["ignore"], in: options) { record(.createIgnoreSelect) }
@@ -95,7 +98,9 @@ extension StatementParser {
         if elements.contains(where: { tokens.hasNondeterministicExpression(in: $0) }) { record(.nondeterministicColumn) }
         if tokens.isSystemVersioned, tokens.hasCascade { record(.versionedCascade) }
         let isSpatial = elements.contains { tokens.word($0.lowerBound) == "spatial" }
-        if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) { record(.spatialWithoutUniqueKey) }
+        if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) {
+            record(.spatialWithoutUniqueKey)
+        }
     }
 
     /// The DDL kinds to record for CREATE TABLE … SELECT. They depend on the sql_mode, under which the server generates the logged definition.
@@ -127,7 +132,8 @@ extension StatementParser {
         if tokens.hasTopLevelWord(["primary", "unique"], in: element) { return true }
         // A column can also declare the key implicitly: `id SERIAL`, `id INT KEY`.
         let isKey = ["key", "index", "fulltext", "spatial", "constraint", "foreign", "check", "period"].contains(first)
-        return !isKey && tokens.hasTopLevelWord(["serial", "key"], in: element.dropFirst().isEmpty ? element : element.lowerBound + 1..<element.upperBound)
+        return !isKey
+            && tokens.hasTopLevelWord(["serial", "key"], in: element.dropFirst().isEmpty ? element : element.lowerBound + 1..<element.upperBound)
     }
 
     // MARK: Indexes, events, statistics
@@ -190,8 +196,12 @@ extension StatementParser {
         if changes.movesTablespace { record(.tablespaceFile) }
         if changes.hasNondeterministicColumn { record(.nondeterministicColumn) }
         if changes.addsNondeterministicDefault { addTablePrecondition(table, .isEmpty, else: .nondeterministicDefault) }
-        if changes.assignsAutoIncrement { addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAutoIncrement, numbered: changes.autoIncrementColumn) }
-        if (1..<object).contains(where: { tokens.word($0) == "ignore" }) { addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAlterIgnore) }
+        if changes.assignsAutoIncrement {
+            addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAutoIncrement, numbered: changes.autoIncrementColumn)
+        }
+        if (1..<object).contains(where: { tokens.word($0) == "ignore" }) {
+            addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAlterIgnore)
+        }
         analyzeKeyChanges(changes, table)
         analyzeSystemVersioning(changes, tokens, table)
     }

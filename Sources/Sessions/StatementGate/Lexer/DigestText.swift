@@ -18,7 +18,9 @@ package struct DigestText {
             var (lexer, digest) = (Lexer(bytes, mode: mode, assumedVersion: nil), DigestText())
             var left = classes.contains(.accounts) || classes.contains(.breaksReplication) ? 2 : Int.max
             while digest.digestBytes.count < bytesMax, left > 0, let token = try? lexer.next(), lexer.position < readBytesMax {
-                if token.kind == .end { return String(decoding: digest.digestBytes.dropLast(digest.previousToken.isPunctuation(";") ? 1 : 0), as: UTF8.self) }
+                if token.kind == .end {
+                    return String(decoding: digest.digestBytes.dropLast(digest.previousToken.isPunctuation(";") ? 1 : 0), as: UTF8.self)
+                }
                 digest.add(token, bytes[token.range].prefix(bytesMax), isBeforeDigit: lexer.hasCharacter(".") || isDigit(lexer.peek() ?? 0))
                 left -= 1
             }
@@ -50,7 +52,9 @@ package struct DigestText {
 
     /// Whether a space precedes the token. This depends only on the tokens, so the statement's original layout does not matter.
     private func needsSpace(before token: Token) -> Bool {
-        if digestBytes.isEmpty || previousToken.kind == .systemVariable || isPunctuation("(.", previousToken) || isPunctuation("),.;", token) { return false }
+        if digestBytes.isEmpty || previousToken.kind == .systemVariable || isPunctuation("(.", previousToken) || isPunctuation("),.;", token) {
+            return false
+        }
         return !(isPunctuation("<>=!|&", previousToken) && isPunctuation("<>=|&", token))
     }
 }

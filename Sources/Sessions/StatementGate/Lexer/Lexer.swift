@@ -198,7 +198,9 @@ struct Lexer {
             let start = position
             // The server reads a variable name byte by byte. In gbk, big5 or sjis it could take a character's second byte for a quote, so refuse.
             if hasASCIITrailBytes, let byte = peek(), byte >= 0x80 { throw .strayCharacter }
-            while let byte = peek(), isIdentifierByte(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes { position += 1 }
+            while let byte = peek(), isIdentifierByte(byte) || byte == 0x2E, byte < 0x80 || mode.charset != .utf8 && !hasASCIITrailBytes {
+                position += 1
+            }
             token.range = start..<position
         }
         token.kind = .userVariable

@@ -10,7 +10,8 @@ enum PureFunction {
     private static let nameLengthMax = names.map(\.utf8.count).max() ?? 0
 
     private static let names: Set<String> = Set(
-        (grammarKeywords + aggregateFunctions + numericFunctions + stringFunctions + dateTimeFunctions + controlAndInfoFunctions + otherFunctions + jsonFunctions + separatelyTrackedFunctions).split(separator: " ").map(String.init))
+        (grammarKeywords + aggregateFunctions + numericFunctions + stringFunctions + dateTimeFunctions + controlAndInfoFunctions + otherFunctions
+            + jsonFunctions + separatelyTrackedFunctions).split(separator: " ").map(String.init))
 
     private static let grammarKeywords = """
         all and any as between by case distinct else except exists from group having in index intersect interval join key like limit match not on or order \

@@ -13,11 +13,15 @@ extension StatementParser {
 
     /// Runs `read` with `isInBody` set. The statements of a compound statement or stored program may execute in any order or not at all.
     mutating func withBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
-        let (wasInBody, textsBefore, modeBefore, givenBefore) = (isInBody, dynamicLiteralsSeen, result.sessionFacts.contains(.setsSQLMode), explicitSQLMode)
+        let (wasInBody, textsBefore, modeBefore, givenBefore) = (
+            isInBody, dynamicLiteralsSeen, result.sessionFacts.contains(.setsSQLMode), explicitSQLMode
+        )
         (isInBody, dynamicLiteralsSeen) = (true, (false, false))
         try read(&self)
         // If the body changes sql_mode or the character set, its dynamic SQL may be parsed under either setting, so treat it as unknown SQL.
-        if dynamicLiteralsSeen.any && result.sessionFacts.contains(.setsSQLMode) || dynamicLiteralsSeen.foreign && result.sessionFacts.contains(.setsCharset) {
+        if dynamicLiteralsSeen.any && result.sessionFacts.contains(.setsSQLMode)
+            || dynamicLiteralsSeen.foreign && result.sessionFacts.contains(.setsCharset)
+        {
             mergeOpaqueSQL()
         }
         // The server restores sql_mode at the end of the body.

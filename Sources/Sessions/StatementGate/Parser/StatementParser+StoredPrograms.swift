@@ -21,7 +21,8 @@ extension StatementParser {
     }
 
     /// Parses a routine's parameters, return type, characteristics and body.
-    private mutating func parseRoutine(returning: (inout StatementParser) throws(ClassificationError.Reason) -> Void = { _ in }) throws(ClassificationError
+    private mutating func parseRoutine(returning: (inout StatementParser) throws(ClassificationError.Reason) -> Void = { _ in })
+        throws(ClassificationError
         .Reason)
     {
         let declaredBefore = localVariableNames.count
@@ -66,7 +67,8 @@ extension StatementParser {
     }
 
     /// Runs `read` on a stored program's body and discards the session effects, which occur when the program is called, not when it is defined.
-    mutating func withStoredBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason) {
+    mutating func withStoredBodyContext(_ read: (inout StatementParser) throws(ClassificationError.Reason) -> Void) throws(ClassificationError.Reason)
+    {
         let before = result
         let preparedBefore = preparedInText
         result.determinism.ddlKinds = []

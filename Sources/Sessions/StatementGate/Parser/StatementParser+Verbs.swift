@@ -122,7 +122,9 @@ extension StatementParser {
     /// Parses ANALYZE TABLE or ANALYZE [FORMAT = JSON] statement. The latter executes the statement.
     mutating func parseAnalyze() throws(ClassificationError.Reason) {
         try advance()
-        if isAt(.table) || isAt(.tables) || isAt(.local) || isAt(.noWriteToBinlog) { return try recordAndScanRest(.tableDefinition, .implicitlyCommits) }
+        if isAt(.table) || isAt(.tables) || isAt(.local) || isAt(.noWriteToBinlog) {
+            return try recordAndScanRest(.tableDefinition, .implicitlyCommits)
+        }
         try acceptFormat()
         try parseQuery()
     }

@@ -20,7 +20,9 @@ package func decide(
         }
         let verdict = decide(classification, role: role, options: options, master: master())
         if case .refuse = verdict { return verdict }
-        if classification.sessionFacts.contains(.changesSystemTable) || options.isInSystemDatabase && classification.sessionFacts.contains(.mayChangeSystemTable) {
+        if classification.sessionFacts.contains(.changesSystemTable)
+            || options.isInSystemDatabase && classification.sessionFacts.contains(.mayChangeSystemTable)
+        {
             return .refuse(systemTableRefusal)
         }
         return refusal(of: classification, session(), options.serverDefaults).map { .refuse($0) } ?? verdict

@@ -52,7 +52,8 @@ package struct EndpointVariables: Sendable, Equatable {
 
     private func sqlLiteral(_ name: Name) -> String {
         switch name {
-        case .socket, .bindAddress, .reportHost: "_utf8mb4 x'\(displayValue(name).utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
+        case .socket, .bindAddress, .reportHost:
+            "_utf8mb4 x'\(displayValue(name).utf8.map { ($0 < 16 ? "0" : "") + String($0, radix: 16) }.joined())'"
         case .port, .reportPort, .extraPort: displayValue(name)
         case .skipNetworking: port == 0 ? "1" : "0"
         }

@@ -1,7 +1,6 @@
 import BinlogFormat
 package import ClusterModel
 import Consensus
-import Replication
 
 /// Reads the transactions in a stopped database's binlog files, from a given position.
 ///
@@ -38,7 +37,9 @@ package final class BinlogFileCursor: @unchecked Sendable {
         let isMore = !undeliveredBytes.isEmpty
         if !isMore { undeliveredBytes = try readTransactions()[...] }
         defer { undeliveredBytes = undeliveredBytes.dropFirst(Self.chunkBytes) }
-        return LogChunk(events: Array(undeliveredBytes.prefix(Self.chunkBytes)), isMore: isMore, last: undeliveredBytes.count > Self.chunkBytes ? nil : lastTransaction)
+        return LogChunk(
+            events: Array(undeliveredBytes.prefix(Self.chunkBytes)), isMore: isMore,
+            last: undeliveredBytes.count > Self.chunkBytes ? nil : lastTransaction)
     }
 
     private func readTransactions() throws(JournalProblem) -> [UInt8] {
@@ -50,7 +51,9 @@ package final class BinlogFileCursor: @unchecked Sendable {
             case .formatDescription: out += try event.parseFormatDescription().bytesForNewReplica
             case .groupBegan(let gtid):
                 isSkippingTransaction = gtid.sequence <= lastTransaction.sequence || gtid.writer == nil
-                guard isSkippingTransaction || lastTransaction.isFollowed(by: gtid) else { throw event.damageError(.gap(gtid, after: lastTransaction)) }
+                guard isSkippingTransaction || lastTransaction.isFollowed(by: gtid) else {
+                    throw event.damageError(.gap(gtid, after: lastTransaction))
+                }
                 if !isSkippingTransaction { out += event.bytes }
             case .groupContinued: if !isSkippingTransaction { out += event.bytes }
             case .groupEnded(let gtid):

@@ -1,7 +1,5 @@
 package import BinlogFormat
-import DataDirectory
 import Digests
-import EventLoop
 import Glibc
 import SystemIO
 
@@ -68,7 +66,9 @@ package struct BinlogFileReader: ~Copyable {
         let failure = SystemError("open")
         self.endOffset = min(end ?? Int(status.st_size), Int(status.st_size))
         guard isOpen else { throw .system(path, failure) }
-        guard try read(Self.binlogMagic.count, from: 0) == Self.binlogMagic else { throw .damaged(file: path, JournalFault(error: .badMagic, offset: 0)) }
+        guard try read(Self.binlogMagic.count, from: 0) == Self.binlogMagic else {
+            throw .damaged(file: path, JournalFault(error: .badMagic, offset: 0))
+        }
     }
 
     deinit { if descriptor >= 0 { close(descriptor) } }
@@ -78,7 +78,9 @@ package struct BinlogFileReader: ~Copyable {
     package mutating func next() throws(JournalProblem) -> Event? {
         guard offset < endOffset else { return nil }
         if buffer.count - bufferOffset < EventHeader.byteCount { try fillBuffer(Self.chunkBytes) }
-        guard let header = buffer.withUnsafeBytes({ EventHeader(UnsafeRawBufferPointer(rebasing: $0[bufferOffset...])) }) else { throw damageError(.truncated) }
+        guard let header = buffer.withUnsafeBytes({ EventHeader(UnsafeRawBufferPointer(rebasing: $0[bufferOffset...])) }) else {
+            throw damageError(.truncated)
+        }
         do throws(BinlogError) { try header.checkLength() } catch { throw damageError(error) }
         guard header.eventBytes <= endOffset - offset else { throw damageError(.truncated) }
         if buffer.count - bufferOffset < header.eventBytes { try fillBuffer(max(Self.chunkBytes, header.eventBytes)) }

@@ -2,7 +2,6 @@ package import BinlogFormat
 import ClusterModel
 import Consensus
 import DataDirectory
-import EventLoop
 import Glibc
 import SystemIO
 

@@ -32,7 +32,9 @@ import NodeLogging
     private var binlog: BinlogAdmin { replicationLog.database.binlog }
 
     package func purgeIfDue() {
-        guard replicationLog.database.isPrivate, !isRunning, EventLoop.nowMs() - lastPurgeMs >= min(Self.purgeIntervalMs, settings.binlogRetentionMs / 2 + 500) else { return }
+        guard replicationLog.database.isPrivate, !isRunning,
+            EventLoop.nowMs() - lastPurgeMs >= min(Self.purgeIntervalMs, settings.binlogRetentionMs / 2 + 500)
+        else { return }
         isRunning = true
         binlog.listFiles { [weak self] result in
             if case .success(let files) = result { self?.purgeOldest(of: files[...]) } else { self?.finish() }
@@ -44,7 +46,9 @@ import NodeLogging
     private func purgeOldest(of files: ArraySlice<File>) {
         (fileCount, totalBytes) = (files.count, files.reduce(0) { $0 + $1.bytes })
         let names = Set(files.map(\.name))
-        (startPositionByFile, completedAtMsByFile) = (startPositionByFile.filter { names.contains($0.key) }, completedAtMsByFile.filter { names.contains($0.key) })
+        (startPositionByFile, completedAtMsByFile) = (
+            startPositionByFile.filter { names.contains($0.key) }, completedAtMsByFile.filter { names.contains($0.key) }
+        )
         for file in files.dropLast() where completedAtMsByFile[file.name] == nil { completedAtMsByFile[file.name] = EventLoop.nowMs() }
         guard let oldest = files.first else { return finish() }
         findStart(of: oldest) { [self] start in

@@ -4,7 +4,6 @@ package import ClusterModel
 import Digests
 package import EventLoop
 import Glibc
-import Replication
 package import SystemIO
 
 /// Tails the local database's binlog file for transactions that are written but not yet synced.

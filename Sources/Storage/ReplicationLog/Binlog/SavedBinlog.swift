@@ -1,5 +1,3 @@
-import DataDirectory
-import EventLoop
 import Glibc
 import SystemIO
 

@@ -1,4 +1,3 @@
-import BinlogFormat
 package import ClusterModel
 package import Consensus
 import Dispatch
@@ -112,7 +111,9 @@ package import Replication
         guard isWriting else { return }
         let (commands, write, files) = (pendingCommands, takePendingBatch(), files)
         // Write synchronously only if no job is queued. A queued job would later overwrite this write's state with an older one.
-        guard queuedJobCount == 0, Self.queue.sync(execute: { files.needsOnlyShortSync(commands) }) else { return runOnJournalQueue(write) { [self] in writeFinished($0) } }
+        guard queuedJobCount == 0, Self.queue.sync(execute: { files.needsOnlyShortSync(commands) }) else {
+            return runOnJournalQueue(write) { [self] in writeFinished($0) }
+        }
         writeFinished(Self.queue.sync { write(files) })
     }
 
@@ -155,7 +156,9 @@ package import Replication
     }
 
     /// Runs `body` on the journal's queue and `done` on the loop.
-    private func runOnJournalQueue<Value: Sendable>(_ body: @escaping @Sendable (JournalFiles) -> Value, done: @escaping @LoopActor @Sendable (Value) -> Void) {
+    private func runOnJournalQueue<Value: Sendable>(
+        _ body: @escaping @Sendable (JournalFiles) -> Value, done: @escaping @LoopActor @Sendable (Value) -> Void
+    ) {
         let files = files
         queuedJobCount += 1
         loop.run(on: Self.queue) {
@@ -199,7 +202,9 @@ package import Replication
         isSyncScheduled = true
         loop.after(milliseconds: max(0, lastSyncMs + Self.asyncSyncIntervalMs - EventLoop.nowMs())) { [self] in
             lastSyncMs = EventLoop.nowMs()
-            runOnJournalQueue({ (beganNs: EventLoop.nowNanoseconds(), problem: $0.makeDurable(), state: $0.state, endedNs: EventLoop.nowNanoseconds()) }) { [self] in
+            runOnJournalQueue({
+                (beganNs: EventLoop.nowNanoseconds(), problem: $0.makeDurable(), state: $0.state, endedNs: EventLoop.nowNanoseconds())
+            }) { [self] in
                 onSynced?($0.endedNs - $0.beganNs)
                 isSyncScheduled = false
                 updateState($0.problem, $0.state)
@@ -253,8 +258,9 @@ package import Replication
     /// as a binlog file at `path`, or under a similar name if that exists. The newest ten `.binlog` files in that directory are kept.
     ///
     /// An incomplete transaction is dropped, so no replication link may write until this completes, or continue its earlier stream afterwards.
-    package func truncate(to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void)
-    {
+    package func truncate(
+        to position: Position, savingTo path: String?, done: @escaping @LoopActor @Sendable (Result<JournalCut, JournalProblem>) -> Void
+    ) {
         runExclusively({ files throws(JournalProblem) in try files.truncate(to: position, savingTo: path) }, done: done)
     }
 
@@ -263,7 +269,8 @@ package import Replication
         from databaseDirectory: String, mayHaveHoles: Bool = false,
         done: @escaping @LoopActor @Sendable (Result<BinlogImport.Outcome, JournalProblem>) -> Void
     ) {
-        runExclusively({ files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
+        runExclusively(
+            { files throws(JournalProblem) in try BinlogImport.run(from: databaseDirectory, into: files, mayHaveHoles: mayHaveHoles) }, done: done)
     }
 
     /// Rescans and repairs all files as `open` does, and updates `findings`. Replication must restart its stream afterwards.

@@ -32,7 +32,9 @@ extension JournalFiles {
         let cut = try saveTail(place, after: position, path)
         // Lower the acknowledged position first: a value that is too low is harmless, but one beyond the new end would look like data loss.
         // If data was already lost, keep the value, because it is unknown whether the truncation covers the lost part.
-        if case .upTo(let promised) = state.acknowledgedLimit, LogEnd(promised) <= LogEnd(state.writtenPosition) { try limitAcknowledged(only: position) }
+        if case .upTo(let promised) = state.acknowledgedLimit, LogEnd(promised) <= LogEnd(state.writtenPosition) {
+            try limitAcknowledged(only: position)
+        }
         do throws(JournalProblem) { try truncateFiles(place.segment.number, to: position, bytes: place.offset, place.format) } catch {
             try acknowledgeDurableEnd()
             throw error
@@ -52,7 +54,8 @@ extension JournalFiles {
             switch try event.classify(&groups) {
             case .formatDescription: format = try event.parseFormatDescription()
             case .groupBegan where isAtHead: return TruncationPoint(segment: segment, format: format, offset: event.offset)
-            case .groupEnded(let gtid) where Position(gtid) == position: return TruncationPoint(segment: segment, format: format, offset: event.endOffset)
+            case .groupEnded(let gtid) where Position(gtid) == position:
+                return TruncationPoint(segment: segment, format: format, offset: event.endOffset)
             case .groupBegan, .groupContinued, .groupEnded, .ignored: break
             }
         }
@@ -78,7 +81,9 @@ extension JournalFiles {
     private func copyTailEvents(_ segment: JournalSegment, from: Int?, _ cut: inout JournalCut, _ tail: TruncatedTailWriter?) throws(JournalProblem) {
         let path = Self.path(directory, segment)
         var reader =
-            if let from { try BinlogFileReader(path, from: from, upTo: segment.sizeBytes) } else { try BinlogFileReader(path, upTo: segment.sizeBytes) }
+            if let from { try BinlogFileReader(path, from: from, upTo: segment.sizeBytes) } else {
+                try BinlogFileReader(path, upTo: segment.sizeBytes)
+            }
         var groups = GroupTracker()
         while let event = try reader.next() {
             switch try event.classify(&groups) {

@@ -2,9 +2,7 @@ package import BinlogFormat
 import CSystem
 package import ClusterModel
 package import Consensus
-import DataDirectory
 import Digests
-import EventLoop
 import Glibc
 package import Replication
 import SystemIO
@@ -188,7 +186,9 @@ package final class JournalFiles: @unchecked Sendable {
 
     /// Whether these commands fit in the newest file and leave little for the following sync to write.
     package func needsOnlyShortSync(_ commands: [JournalCommand]) -> Bool {
-        let isSameFormat = commands.allSatisfy { if case .format(let new) = $0 { new.bytesForNewReplica == format?.bytesForNewReplica } else { true } }
+        let isSameFormat = commands.allSatisfy {
+            if case .format(let new) = $0 { new.bytesForNewReplica == format?.bytesForNewReplica } else { true }
+        }
         let end = commands.reduce(writeOffset) { $0 + $1.estimatedBytes }
         return descriptor >= 0 && isSameFormat && end < segmentBytes && end - durableSize <= Self.shortSyncBytesMax
     }
@@ -253,7 +253,8 @@ package final class JournalFiles: @unchecked Sendable {
         guard opened >= 0 else { throw .system(path, SystemError("open")) }
         var head: [UInt8] = [0xfe, 0x62, 0x69, 0x6e]
         head += format.bytesForNewReplica
-        head += ArtificialEvent.gtidList(Array(history.gtidState.suffix(Self.headerWritersMax)), serverID: lastTransaction.gtid?.serverID ?? 1, checksum: Digests.crc32)
+        head += ArtificialEvent.gtidList(
+            Array(history.gtidState.suffix(Self.headerWritersMax)), serverID: lastTransaction.gtid?.serverID ?? 1, checksum: Digests.crc32)
         do throws(JournalProblem) {
             try DiskFile.write(head, to: opened, at: 0, path)
             guard fsync(opened) == 0 else { throw .system(path, SystemError("fsync")) }
@@ -301,7 +302,8 @@ package final class JournalFiles: @unchecked Sendable {
         var written = index
         if hasUnsyncedTransactions { written.updateNewestSegment(to: lastTransaction, bytes: lastTransactionEnd) }
         return JournalState(
-            index: written, writtenPosition: lastTransaction, durablePosition: index.lastPosition ?? lastDurableTransaction, history: history, isNew: isNew, acknowledgedLimit: ackMark.acknowledgedLimit,
+            index: written, writtenPosition: lastTransaction, durablePosition: index.lastPosition ?? lastDurableTransaction, history: history,
+            isNew: isNew, acknowledgedLimit: ackMark.acknowledgedLimit,
             findings: findings)
     }
 

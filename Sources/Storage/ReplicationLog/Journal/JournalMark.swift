@@ -2,7 +2,6 @@ package import ClusterModel
 package import Consensus
 import DataDirectory
 import Digests
-import EventLoop
 import Glibc
 import SystemIO
 

@@ -1,6 +1,5 @@
 package import BinlogFormat
 package import ClusterModel
-import EventLoop
 import Glibc
 package import SystemIO
 

@@ -2,7 +2,6 @@ package import BinlogFormat
 import CSystem
 package import ClusterModel
 import Digests
-import EventLoop
 import Glibc
 import MySQLProtocol
 package import Replication
@@ -170,7 +169,9 @@ package final class JournalReader: @unchecked Sendable {
 
     private func beginLargeEvent(_ header: EventHeader, _ out: inout [UInt8]) {
         var packets = StreamingPacketWriter(payloadBytes: header.eventBytes + 1)
-        if case .packets = outputFormat, !isSkippingTransaction { withUnsafeBytes(of: UInt8(0)) { packets.append($0, sequence: &packetSequence, into: &out) } }
+        if case .packets = outputFormat, !isSkippingTransaction {
+            withUnsafeBytes(of: UInt8(0)) { packets.append($0, sequence: &packetSequence, into: &out) }
+        }
         partialEvent = (EventChecksumVerifier(eventBytes: header.eventBytes), packets)
     }
 

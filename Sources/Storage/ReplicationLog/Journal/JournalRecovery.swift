@@ -2,7 +2,6 @@ package import BinlogFormat
 import ClusterModel
 package import Consensus
 import DataDirectory
-import EventLoop
 import Glibc
 package import Replication
 import SystemIO
@@ -90,7 +89,8 @@ package struct JournalRecovery {
         let scanned = try ScannedSegment(directory, number)
         if let previous = segments.last {
             guard previous.number + 1 == number else {
-                return try quarantineDamage(scanned, keeping: false, at: 0, "the file before it is missing: journal files are numbered without gaps", behind)
+                return try quarantineDamage(
+                    scanned, keeping: false, at: 0, "the file before it is missing: journal files are numbered without gaps", behind)
             }
             guard !scanned.hasValidHeader || scanned.segment.startsAfter == previous.lastPosition else {
                 let why = "it starts after \(scanned.segment.startsAfter), and the file before it ends with \(previous.lastPosition)"
@@ -105,7 +105,8 @@ package struct JournalRecovery {
         case .torn(let at, let why) where !behind.isEmpty: return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: at, why, behind)
         case .torn(let at, let why) where !scanned.hasValidHeader: return try removeHeaderlessFile(scanned, at: at, why)
         case .torn(let at, let why): recordTornTail(scanned, at: at, why)
-        case .damaged(let at, let why) where behind.isEmpty && scanned.hasValidHeader && isPowerFailureDamage(scanned): recordTornTail(scanned, at: at, why)
+        case .damaged(let at, let why) where behind.isEmpty && scanned.hasValidHeader && isPowerFailureDamage(scanned):
+            recordTornTail(scanned, at: at, why)
         case .damaged(let at, let why): return try quarantineDamage(scanned, keeping: scanned.hasValidHeader, at: at, why, behind)
         }
         addSegment(scanned)

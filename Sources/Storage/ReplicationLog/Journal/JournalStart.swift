@@ -1,7 +1,6 @@
 package import ClusterModel
 package import Consensus
 import DataDirectory
-import EventLoop
 import Glibc
 import SystemIO
 

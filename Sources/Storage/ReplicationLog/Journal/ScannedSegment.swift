@@ -1,8 +1,6 @@
 package import BinlogFormat
 import ClusterModel
-import DataDirectory
 import Digests
-import EventLoop
 import Glibc
 import Replication
 import SystemIO

@@ -1,9 +1,7 @@
 package import BinlogFormat
 import CSystem
 import ClusterModel
-import DataDirectory
 import Digests
-import EventLoop
 import Glibc
 import SystemIO
 

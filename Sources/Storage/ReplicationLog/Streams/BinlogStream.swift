@@ -285,7 +285,8 @@ import SystemIO
     private func flush() {
         guard batch.eventBytes > 0, let consumer else { return }
         let compresses = replicationLog.settings.compressesEvents
-        consumerHasRoom = consumer.consumeFrame(compresses ? batch.finishFrame(Compression.deflated) : batch.finishFrame(), lastTransaction, isMidTransaction)
+        consumerHasRoom = consumer.consumeFrame(
+            compresses ? batch.finishFrame(Compression.deflated) : batch.finishFrame(), lastTransaction, isMidTransaction)
     }
 
     private func readerEnded(_ end: BinlogReaderEnd) {

@@ -90,7 +90,9 @@ extension FileStream {
                 guard reader.hasUnreadData(in: index) else { return nil }
                 return { () throws(JournalProblem) in
                     let isMore = reader.isWithinEvent
-                    do throws(JournalReadProblem) { return LogChunk(events: try reader.read(index), isMore: isMore) } catch { throw .readFailed(error) }
+                    do throws(JournalReadProblem) { return LogChunk(events: try reader.read(index), isMore: isMore) } catch {
+                        throw .readFailed(error)
+                    }
                 }
             }, take: { frame, _ in take(frame) }, failed: failed)
     }

@@ -1,7 +1,7 @@
-import LocalDatabase
 import ClusterHarness
 import ClusterModel
 import Glibc
+import LocalDatabase
 import MariaDBServer
 import Synchronization
 
