@@ -93,7 +93,7 @@ package struct TableComparison: Sendable {
             pendingSteps.append(.checkHalf(KeyRange(after: key, through: suspect.range.inclusiveEnd), suspect.nodes))
             pendingSteps.append(.checkHalf(KeyRange(after: suspect.range.exclusiveStart, through: key), suspect.nodes))
             return nextAction()
-        case .checksumming, .checkingHalf, .listing, .finished: preconditionFailure("wasCut follows a cut action")
+        case .checksumming, .checkingHalf, .listing, .finished: preconditionFailure("receiveBoundary follows a cut action")
         }
     }
 
@@ -106,12 +106,12 @@ package struct TableComparison: Sendable {
         case .checkingHalf(let range, let nodes):
             compareSums(range, nodes, sums)
             return nextAction()
-        case .findingChunkEnd, .bisecting, .listing, .finished: preconditionFailure("summed follows a sum action")
+        case .findingChunkEnd, .bisecting, .listing, .finished: preconditionFailure("receiveChecksums follows a sum action")
         }
     }
 
     package mutating func receiveRowDigests(_ rows: [NodeID: [RowDigest]]) -> Action {
-        guard case .listing(_, let nodes) = state else { preconditionFailure("listed follows a list action") }
+        guard case .listing(_, let nodes) = state else { preconditionFailure("receiveRowDigests follows a list action") }
         listingCount += 1
         for node in nodes {
             guard let wanted = rows[referenceNode], let here = rows[node] else { continue }
