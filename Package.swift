@@ -21,7 +21,7 @@ let settings: [SwiftSetting] =
 let simulated = settings + [.unsafeFlags(["-O"], .when(configuration: .debug))]
 
 /// The optimizer takes two thirds of a release build's time. These modules run no code per statement, row or transaction, so they go without.
-let unoptimized: Set = ["AdminAPI", "AdminService", "ConsistencyCheck", "DataDirectory", "MariaDBServer", "NodeConfig", "TableChecksums"]
+let unoptimized: Set = ["AdminAPI", "AdminService", "ConsistencyCheck", "DataDirectory", "NodeConfig", "TableChecksums"]
 
 let packages = [
     "ArgumentParser": "swift-argument-parser", "DequeModule": "swift-collections", "HeapModule": "swift-collections", "Logging": "swift-log",
