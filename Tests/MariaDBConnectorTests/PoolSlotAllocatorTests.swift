@@ -44,16 +44,16 @@ import Testing
         var places = places([4, 0])
         places.recordRequests([any], of: 1, nowMs: 0)
         #expect(places.poolWithPriority(before: 0, nowMs: 1000) == nil)
-        #expect(!places.needsSlot(besides: 0))
+        #expect(!places.isAnyPoolWaiting(except: 0))
     }
 
     @Test func `an idle connection is in the way only where all places are taken`() {
         var places = places([3, 0])
         places.recordRequests([any], of: 1, nowMs: 0)
-        #expect(!places.needsSlot(besides: 0))
+        #expect(!places.isAnyPoolWaiting(except: 0))
         let isTaken = places.acquireSlot()
-        #expect(isTaken && places.needsSlot(besides: 0))
-        #expect(!places.needsSlot(besides: 1))
+        #expect(isTaken && places.isAnyPoolWaiting(except: 0))
+        #expect(!places.isAnyPoolWaiting(except: 1))
     }
 
     @Test func `what another account of a pool waits for counts, too`() {

@@ -165,7 +165,7 @@ import Telemetry
                 mustGateCommits ? "commits wait for other nodes from now on" : "commits wait for no other node from now on", ["nodes": "\(copies)"])
         }
         if mustGateCommits, !wasWanted {
-            // Earlier commits were valid under the previous quorum rule, so they count as replicated. `beginLimit` reads the position
+            // Earlier commits were valid under the previous quorum rule, so they count as replicated. `beginQuorumLimit` reads the position
             // and sets the limit in one atomic step, because clients keep writing.
             quorumTracker.assumeCommitted(isDatabaseUp ? context.appliedPosition.beginQuorumLimit() : context.appliedPosition.value)
             if isDatabaseUp { enableSemiSyncWhileServing() }

@@ -108,7 +108,7 @@ package import Telemetry
     package func observeEpoch(_ epoch: Epoch) { perform(election.observeEpoch(epoch, nowMs: EventLoop.nowMs())) }
     package func resign(_ why: StepDownReason) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
 
-    /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see `ElectionRequest.handsOver`.
+    /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see `ElectionRequest.announceHandover`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
         sendRequest(id, .announceHandover(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
         perform(election.transferLeadership(to: id))

@@ -149,12 +149,12 @@ import Telemetry
 
     package var progressReport: Frame.Ack {
         Frame.Ack(
-            received: journal.durablePosition, applied: context.appliedPosition.value, state: state, cause: truncatedApplyFailure,
+            received: journal.durablePosition, applied: context.appliedPosition.value, state: state, cause: applyFailureSummary,
             heartbeat: link.lastHeartbeatNumber,
             members: "\(context.membership.configuration.stamp)")
     }
 
-    private var truncatedApplyFailure: String? {
+    private var applyFailureSummary: String? {
         replica.applyFailure.map { String(decoding: $0.description.replacing("\n", with: " ").utf8.prefix(Self.applyFailureBytesMax), as: UTF8.self) }
     }
 

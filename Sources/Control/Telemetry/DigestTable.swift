@@ -14,7 +14,7 @@ package struct DigestTable: Sendable {
 
     private var entries: [Entry] = []
     private var indexByText: [String: Int] = [:]
-    /// Entry indexes by shape, a hash of the statement without its literals. Lists of different lengths give several shapes for one entry.
+    /// Entry indexes by shape, a hash of the statement without its literals. `IN` lists of different lengths give one entry several shapes.
     private var indexByShape: [UInt64: Int] = [:]
 
     package init() {}

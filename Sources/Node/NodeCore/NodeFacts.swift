@@ -41,7 +41,7 @@ package struct NodeFacts: Sendable, Equatable {
     package var databaseVersion = ""
     package var configuration = Configuration.unknown
     package var removedNodeIDs: [NodeID] = []
-    /// The value of `AppliedPosition.term` when these facts were collected.
+    /// The value of `AppliedPosition.generation` when these facts were collected.
     package var appliedTerm = 0
 
     package init(_ settings: NodeSettings, id: NodeID, uuid: String, address: String) {

@@ -177,7 +177,7 @@ package import SystemIO
     /// Records that a member list exists, so that a missing file is an error from now on.
     package func storeHasMemberList() throws(SystemError) { if !state.hasMemberList { try store { $0.hasMemberList = true } } }
 
-    /// Store true before storing a member list that disables elections. Store false only after the list.
+    /// Records whether other nodes may still hold elections. The caller must set it before it stores a member list that disables them.
     package func store(othersMayElect: Bool) throws(SystemError) {
         if state.othersMayElect != othersMayElect { try store { $0.othersMayElect = othersMayElect } }
     }

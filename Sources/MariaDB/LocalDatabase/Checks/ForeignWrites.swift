@@ -14,7 +14,7 @@ package struct ForeignWrites {
     /// - Parameter state: the database's `gtid_binlog_state`, which lists each writer's last transaction.
     package mutating func checkBinlogState(_ state: String, server: UInt32) {
         let logged = state.split(separator: ",").compactMap { GTID($0) }
-        // IDs from `WriterID.idleFirst` up count too, because the database ran under one of them before the node joined the cluster.
+        // IDs from `WriterID.firstNonMasterServerID` up count too, because the database ran under one of them before the node joined the cluster.
         let own = logged.filter { $0.serverID == server || $0.serverID >= WriterID.firstNonMasterServerID }
         let last = own.max { $0.sequence < $1.sequence }
         let sequence = last?.sequence ?? 0

@@ -35,7 +35,7 @@ package final class ConnectionPool {
     package var inUseCount: Int { budget.inUseCount }
     package var waiterCount: Int { queue.count }
     /// Whether a caller on any loop is waiting for a free connection slot.
-    package var hasSlotShortage: Bool { hasBlockedWaiters || budget.needsSlot(besides: poolIndex) }
+    package var hasSlotShortage: Bool { hasBlockedWaiters || budget.isAnyPoolWaiting(except: poolIndex) }
 
     /// - Parameters:
     ///   - budget: shared with the pools of other loops. If nil, this pool has all connections to itself.
@@ -173,7 +173,7 @@ package final class ConnectionPool {
                 return openForWaiters()
             }
             assign(connection, to: waiter)
-        } else if budget.needsSlot(besides: poolIndex) {
+        } else if budget.isAnyPoolWaiting(except: poolIndex) {
             close(connection)
             openForWaiters()
         } else {
@@ -267,7 +267,7 @@ package final class ConnectionPool {
     /// Called when a slot has become free, or when another loop's callers need the slot of an idle connection.
     private func wakeUp() {
         budget.clearPendingWakeUp(poolIndex)
-        if budget.needsSlot(besides: poolIndex) { if let oldest = idleConnections.extractOldest() { close(oldest) } else { onSlotShortage?() } }
+        if budget.isAnyPoolWaiting(except: poolIndex) { if let oldest = idleConnections.extractOldest() { close(oldest) } else { onSlotShortage?() } }
         openForWaiters()
     }
 

@@ -81,7 +81,7 @@ package final class PoolBudget: Sendable {
     }
 
     /// Whether another pool's callers need an idle connection to be closed.
-    func needsSlot(besides pool: Int) -> Bool { state.withLock { $0.allocator.needsSlot(besides: pool) } }
+    func isAnyPoolWaiting(except pool: Int) -> Bool { state.withLock { $0.allocator.isAnyPoolWaiting(except: pool) } }
 
     /// Records the requests that a pool's callers are waiting on. If one of them can be served now, records nothing and returns true.
     func recordRequests(_ wants: [PoolSlotAllocator.SlotRequest], of pool: Int) -> Bool {
@@ -96,7 +96,7 @@ package final class PoolBudget: Sendable {
             }
             state.allocator.recordRequests(wants, of: pool, nowMs: nowMs)
             // Wake the other pools if an idle connection must be closed, or if they were queued behind this pool.
-            if state.allocator.needsSlot(besides: nil) { return state.notify { $0 != pool } }
+            if state.allocator.isAnyPoolWaiting(except: nil) { return state.notify { $0 != pool } }
             let places = state.allocator
             return hasFreeSlot ? state.notify { $0 != pool && places.isNext($0, nowMs: nowMs) } : []
         }

@@ -84,7 +84,7 @@ struct PoolSlotAllocator {
     }
 
     /// Whether a pool other than `pool` needs an idle connection to be closed.
-    func needsSlot(besides pool: Int?) -> Bool {
+    func isAnyPoolWaiting(except pool: Int?) -> Bool {
         waitingPoolCount > 0 && occupiedSlotCount >= connectionsMax && pools.indices.contains { $0 != pool && canBeServed($0) }
     }
 

@@ -12,7 +12,7 @@ import PeerTransport
 import Slave
 import SystemIO
 
-/// Implements `.promote`: asks the other members for their state, and does what `Configuration.promotion` decides.
+/// Implements `.promote`: asks the other members for their state, and does what `Configuration.decidePromotion` decides.
 ///
 ///     asking ──a majority answers──────────────────────────────────► election ──► serving
 ///        ├────no majority, but those that vote have every write────► leading ───► serving

@@ -213,7 +213,7 @@ import Telemetry
         }
     }
 
-    /// Calls `done` with rows of `DigestTable.columns`, which are built on the HTTP loop.
+    /// Calls `done` with rows of `DigestTable.columnNames`, which are built on the HTTP loop.
     package func listDigests(most: Int, _ done: @escaping @LoopActor @Sendable ([[String?]]) -> Void) {
         httpLoop.post { [allLoops] _ in
             let rows = allLoops.reduce(into: DigestTable()) { $0.add($1.meter.digests) }.rows(most: most)

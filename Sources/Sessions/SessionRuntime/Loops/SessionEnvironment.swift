@@ -52,7 +52,7 @@ package final class SessionEnvironment {
     var fastReadTracker = FastReadTracker()
     var classificationCache = ClassificationCache()
     private(set) var database: ClientDatabase?
-    /// The account shared by clients without their own. It keeps its last value while the database has no target.
+    /// The account shared by clients without their own. It keeps its last value while the database is down.
     private(set) var clientAccount: DatabaseAccount?
     private(set) var defaults = SessionDefaults()
     // These two are derived from the session defaults and the node's facts, and cached because every statement needs them.

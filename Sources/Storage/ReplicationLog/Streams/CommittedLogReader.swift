@@ -16,7 +16,7 @@ import MariaDBConnector
     package private(set) var position: Position
     private let loop: EventLoop
     private let appliedPosition: AppliedPosition
-    /// The value of `AppliedPosition.term` at the start. If that changes, the database may have rolled back buffered transactions.
+    /// The value of `AppliedPosition.generation` at the start. If that changes, the database may have rolled back buffered transactions.
     private let term: Int
     private let consume: Consumer
     private var onFailure: (@LoopActor (String) -> Void)?
