@@ -81,7 +81,7 @@ struct RepetitionTests {
         expect("SET DEFAULT ROLE `r'o` FOR tu\nSET DEFAULT ROLE ro FOR 'a''b'@'%'\nSET DEFAULT ROLE `r\\o` FOR tu", .quotedRole)
         expect("CREATE ROLE r WITH ADMIN CURRENT_ROLE", .currentRole)
         expect("BEGIN NOT ATOMIC CREATE OR REPLACE DATABASE d; END", .replacesReferencedDatabase)
-        #expect(looks("CREATE OR REPLACE SCHEMA `a b` CHARSET latin1") == ["a b.: hasNoReferences"])
+        #expect(looks("CREATE OR REPLACE SCHEMA `a b` CHARSET latin1") == ["a b.: hasNoReferencedTables"])
         expect(
             "CREATE EVENT e ON SCHEDULE AT NOW() + INTERVAL RAND() * 9 DAY DO SELECT 1\nALTER EVENT e ON SCHEDULE EVERY LENGTH(USER()) DAY",
             .nondeterministicSchedule)
@@ -131,11 +131,11 @@ struct RepetitionTests {
     }
 
     @Test func `what goes by the order of rows is looked at`() {
-        #expect(looks("ALTER TABLE t ADD id INT AUTO_INCREMENT PRIMARY KEY FIRST") == ["t: hasOrder"])
-        #expect(looks("ALTER TABLE `t` ADD COLUMN (`id` BIGINT NOT NULL AUTO_INCREMENT, KEY (id))") == ["t: hasOrder"])
-        #expect(looks("ALTER TABLE t ADD id SERIAL") == ["t: hasOrder"])
-        #expect(looks("ALTER TABLE t MODIFY id INT NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=5") == ["t: hasOrder"])
-        #expect(looks("ALTER IGNORE TABLE t ADD UNIQUE (k)") == ["t: hasOrder"])
+        #expect(looks("ALTER TABLE t ADD id INT AUTO_INCREMENT PRIMARY KEY FIRST") == ["t: hasStableRowOrder"])
+        #expect(looks("ALTER TABLE `t` ADD COLUMN (`id` BIGINT NOT NULL AUTO_INCREMENT, KEY (id))") == ["t: hasStableRowOrder"])
+        #expect(looks("ALTER TABLE t ADD id SERIAL") == ["t: hasStableRowOrder"])
+        #expect(looks("ALTER TABLE t MODIFY id INT NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=5") == ["t: hasStableRowOrder"])
+        #expect(looks("ALTER IGNORE TABLE t ADD UNIQUE (k)") == ["t: hasStableRowOrder"])
         #expect(looks("ALTER TABLE t ADD PRIMARY KEY (id), ADD COLUMN serial INT, AUTO_INCREMENT=7") == [])
     }
 
