@@ -190,7 +190,8 @@ let product: [Target] = [
             "MySQLProtocol", "NodeConfig", "NodeLogging", "StatementGate", "SystemIO", "TLS",
         ]),
     module(
-        "Sources/MariaDB/Import", ["AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "ClusterModel", "Digests", "LocalDatabase", "SystemIO"]),
+        "Sources/MariaDB/Import",
+        ["AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "SystemIO"]),
     module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase"]),
     module(
         "Sources/MariaDB/Restore",
@@ -270,7 +271,7 @@ let testTargets: [Target] = [
         "Tests/AdministrationTests",
         ["AdminAPI", "ClusterModel", "JoinTokens", "Maintenance", "NodeConfig", "Provisioning", "SystemIO", "Telemetry", "TextProtocol"]),
     tests("Tests/ArchitectureTests", ["ClusterModel", "LocalDatabase", "Telemetry"]),
-    tests("Tests/BackupTests", ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig"]),
+    tests("Tests/BackupTests", ["BackupRepository", "BinlogFormat", "BlockingClient", "ClusterModel", "Digests", "NodeConfig"], exclude: ["Golden"]),
     tests("Tests/ImportTests", ["AdminAPI", "BlockingClient", "ClusterModel", "Digests", "Import"]),
     tests("Tests/BinlogFormatTests", ["BinlogFormat", "ClusterModel"], resources: [.copy("Golden")]),
     tests("Tests/CampaignTests", ["CampaignCore"]),

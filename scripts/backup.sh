@@ -11,6 +11,9 @@ usage: scripts/backup.sh [part ...]
   manual, manual-s3   the commands of Docs/Backup.md, on an encrypted directory or in MinIO, which needs micromamba
   faults, faults-s3   kills of nodes, a stalled store and the loss of all nodes under load, then restores to random GTIDs
   damage              stock tools, damaged objects, retention, drills, a broken chain and another cluster's repository
+  survivors           XA, a wrong key, an interrupted drill, and old nodes that meet a restored cluster
+  disks               a full disk under the repository and under a restore; needs root
+  listing             a listing of several pages in MinIO
   speed               a base backup and restore of 1,000 MB, and a replay of 500,000 transactions, beside MariaDB's tools
 
 Without a part, it runs all but speed. A part that cannot run here is reported as skipped, and the exit code is then 77. \$DDBNODE names a binary to test
@@ -18,11 +21,12 @@ instead of building one.
 TEXT
 }
 
-all=(manual damage faults manual-s3 faults-s3)
+all=(manual damage faults survivors disks manual-s3 faults-s3 listing)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
 done
 [ $# -gt 0 ] || set -- "${all[@]}"
 packages+=(python3 procps curl zstd)
+need_binary
 run_parts Backup "$@"

@@ -3,7 +3,7 @@
 set -euo pipefail
 source "$(dirname "$0")/common.sh"
 source "$root/Tests/Harness/harness.sh"
-for part in measure servers selects mysql loops writes tls replication failover backlog peers replay snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
+for part in measure servers selects mysql loops writes tls replication failover backlog peers replay archive snapshots node limits; do source "$root/Tests/Benchmarks/Scripts/$part.sh"; done
 
 usage() {
     cat <<TEXT
@@ -48,7 +48,7 @@ comparisons=(
     tls-idle compare_tls_idle half-open compare_half_open
     switchover compare_switchover failover compare_failover
     failover-slow compare_failover_slow failover-keyless compare_failover_keyless failover-readers compare_failover_readers
-    failover-silent compare_failover_silent snapshot compare_snapshot
+    failover-silent compare_failover_silent elections compare_elections snapshot compare_snapshot archive compare_archive
     replay-master compare_replay_master replay-slave compare_replay_slave replay-insert compare_replay_insert
     visible compare_visible
     catch-up compare_catch_up

@@ -39,15 +39,18 @@ build_release() {
     binary=$(cd "$root" && swift build -c release --static-swift-stdlib --product ddbnode --show-bin-path)/ddbnode
 }
 
+# Builds the release binary, unless $DDBNODE names one.
+need_binary() {
+    install_packages
+    [ -z "${DDBNODE:-}" ] || return 0
+    build_release
+    export DDBNODE=$binary
+}
+
 # usage: run_parts DIRECTORY PART...   Runs Tests/DIRECTORY/NAME.sh for each part NAME or NAME-ARGUMENT, and exits. A skipped part gives the code 77.
 run_parts() {
     local directory=$1 code=0 part status words
     shift
-    install_packages
-    if [ -z "${DDBNODE:-}" ]; then
-        build_release
-        export DDBNODE=$binary
-    fi
     for part in "$@"; do
         say "== $part"
         status=0

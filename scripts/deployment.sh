@@ -28,29 +28,11 @@ for part in "$@"; do
 done
 [ $# -gt 0 ] || set -- "${all[@]}"
 
-if [ "$*" != chart ] && [ -z "${DDBNODE:-}" ]; then
-    install_packages
-    build_release
-    export DDBNODE=$binary
-fi
+if [ "$*" != chart ]; then need_binary; fi
 if [[ $* == *debian* || $* == *container* ]]; then
     PACKAGE=$("$root/scripts/package.sh" | tail -n 1)
     export PACKAGE
 fi
 
-code=0
-for part in "$@"; do
-    say "== $part"
-    status=0
-    case $part in
-        debian12) bash "$root/Tests/Deployment/package.sh" bookworm || status=$? ;;
-        debian13) bash "$root/Tests/Deployment/package.sh" trixie || status=$? ;;
-        *) bash "$root/Tests/Deployment/$part.sh" || status=$? ;;
-    esac
-    case $status in
-        0) say "== $part has passed" ;;
-        77) say "== $part was skipped"; code=77 ;;
-        *) fail "$part failed" ;;
-    esac
-done
-exit $code
+parts=("${@/debian12/package-bookworm}")
+run_parts Deployment "${parts[@]/debian13/package-trixie}"

@@ -11,6 +11,7 @@ usage: scripts/migration.sh [part ...]
   manual       every command of Docs/Migration.md, under a writer
   refusals     wrong passwords, obstacles, purged binlogs, privileged writers and failed cutovers
   faults       kills of the source, the master and slaves during the copy and while the cluster follows
+  disks        a disk that is too small, or fills during the copy; needs root
   adopt        an adoption, its undo, and slaves that join
   galera       an import from a Galera node
   mysql        a copy from MySQL 8; needs micromamba
@@ -23,11 +24,12 @@ to test instead of building one.
 TEXT
 }
 
-all=(manual refusals faults adopt galera mysql manual-11.8 adopt-11.8)
+all=(manual refusals faults disks adopt galera mysql manual-11.8 adopt-11.8)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} " == *" $part "* || $part =~ ^speed(-[0-9]+)?$ ]] || { printf 'migration.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }
 done
 [ $# -gt 0 ] || set -- "${all[@]}"
-packages+=(python3 procps tzdata mariadb-server)
+packages+=(python3 procps curl tzdata mariadb-server)
+need_binary
 run_parts Migration "$@"

@@ -2,6 +2,7 @@ import AdminClient
 import ArgumentParser
 import BackupRepository
 import BlockingClient
+import CSystem
 import ClusterModel
 import Glibc
 import NodeConfig
@@ -84,6 +85,15 @@ private func absolutePath(ofDirectory path: String) throws(CommandFailure) -> St
     return resolved.map { String(cString: $0) } ?? path
 }
 
+/// Deletes a directory when this process ends, even by a signal. A detached shell waits until the process's end closes a pipe.
+private func removeAtExit(_ directory: String) {
+    var ends: [Int32] = [-1, -1]
+    guard ddb_pipe(&ends, 4096) == 0 else { return }
+    let script = #"exec >/dev/null 2>&1; read _; rm -rf -- "$0" || { sleep 1; rm -rf -- "$0"; }"#
+    _ = try? Subprocess(["setsid", "--fork", "sh", "-c", script, directory], input: ends[0]).wait()
+    close(ends[0])
+}
+
 extension RestoredDatabase {
     fileprivate var fields: [(String, JSONValueTree)] {
         [("history", .text(plan.history.id)), ("base", .text(plan.base.name)), ("position", .text("\(position)")), ("time", .text(time.text))]
@@ -154,8 +164,9 @@ struct BackupCommand: ParsableCommand {
             try repository.run { repository, terminal in
                 let parent = try absolutePath(ofDirectory: scratch ?? ProcessEnvironment.all["TMPDIR"] ?? "/var/tmp")
                 let plan = try RestorePlan(repository, target: .latest, history: history)
-                let (restored, count) = try RestoredDatabase.drill(
-                    plan, work: "\(parent)/ddbnode-verify-\(History.makeID())", progress: terminal.progress)
+                let work = "\(parent)/ddbnode-verify-\(History.makeID())"
+                removeAtExit(work)
+                let (restored, count) = try RestoredDatabase.drill(plan, work: work, progress: terminal.progress)
                 terminal.result(
                     ["History \(plan.history.id) was restored to \(restored.position) (\(restored.time.text)), and its \(count) tables are sound."],
                     json: .object(restored.fields + [("tables", .number(count))]))

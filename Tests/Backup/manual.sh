@@ -38,9 +38,11 @@ stop_writer
 [ "$(new -e 'CHECKSUM TABLE shop.customer_restored, shop.orders_restored' | cut -f 2)" = "$(head -n 2 <<<"$before" | cut -f 2)" ] || fail "the tables differ"
 refuse 'never overwritten' ddbnode restore-table "$node" shop.orders --before-gtid "$gtid" --as shop.customer
 
-sleep 1
-moment=$(date -u +%FT%TZ)
-sleep 1
+# Times have whole seconds, so the moment needs a second without a write.
+is_past() { [ "$EPOCHSECONDS" -gt "$1" ]; }
+second=$((EPOCHSECONDS + 1))
+moment=$(date -u -d "@$second" +%FT%TZ)
+eventually 5 is_past $second
 new -e 'DROP TABLE shop.visits'
 expect drop ddbnode log search "$node" --table shop.visits --kind ddl
 expect '200 rows' ddbnode restore-table "$node" shop.visits --to "$moment" --as shop.visits

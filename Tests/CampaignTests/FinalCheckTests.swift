@@ -31,6 +31,25 @@ import Testing
 
     @Test func `what must be there and what may be missing is well`() { #expect(broken([node(1), node(2), node(3)]).isEmpty) }
 
+    @Test func `a restore holds exactly the writes up to its GTID`() throws {
+        var history = History()
+        // Values 1 and 2 overlap in time, and have GTIDs in the opposite order. Values 3 and 4 come from drivers, before and after them.
+        for (began, ended, reply) in [(10, 20, "OK gtid=0-1-8"), (11, 19, "OK gtid=0-1-7"), (1, 5, "OK"), (30, 40, "OK")] {
+            history.ended(history.began(.insert, node: 1, nowMs: began), .acknowledged, reply, nowMs: ended)
+        }
+        let last = try #require(history[2])
+        func wrong(_ values: [Int]) -> [Int?] {
+            let contents = [values, [1, 2, 3, 4]].map {
+                NodeContents(node: 1, registers: Dictionary($0.map { ($0, 1) }, uniquingKeysWith: +), ledger: [:], balances: [1: 100])
+            }
+            let check = FinalCheck(history, accounts: 1, initialBalance: 100)
+            return check.violations(restored: contents[0], through: last, final: contents[1]).map(\.value)
+        }
+        #expect(wrong([2, 3]) == [])
+        #expect(wrong([1, 4]) == [1, 2, 3, 4])
+        #expect(wrong([2, 2, 3]) == [2])
+    }
+
     @Test func `an unknown write is well on all nodes or on none`() {
         #expect(broken((1...3).map { node($0) { $0.registers[3] = 1 } }).isEmpty)
         #expect(broken((1...3).map { node($0) { $0.registers[4] = 1 } }).isEmpty, "also one that was never answered")

@@ -20,7 +20,7 @@ kill_and_restart() {
     if [ "$1" = slave ]; then victim=$((victim % 3 + 1)); fi
     stop KILL "$victim"
     start_node "$victim"
-    eventually 120 sh -c "ddbnode status $work/node$victim --json | grep '\"failures_tolerated\":1'"
+    eventually 120 tolerates_failure "$victim"
 }
 is_copying() { ddbnode import status "$work/node2" | grep 'bulk'; }
 

@@ -22,6 +22,8 @@ start_writer $source_port 1
 await_writes
 page 1
 page 2
+refuse 'writes are refused during the import' ddbnode status "$work/node2"
+expect 503 curl --silent --include "http://127.0.0.1:$((port + 200))/primary"
 refuse 'refuses writes' new -uapp -p'app secret' -e 'INSERT INTO shop.visits VALUES (1, 1)'
 old -e "SET gtid_domain_id = 7; USE shop; ALTER TABLE customer ADD email VARCHAR(80) DEFAULT 'none'; CREATE TABLE later (id INT) ENGINE=MyISAM;
     INSERT INTO later VALUES (1); CREATE TABLE copy SELECT * FROM customer; DELETE FROM customer WHERE id = 150; ANALYZE TABLE customer;
@@ -53,7 +55,7 @@ await_writes
 eventually 60 ddbnode import status "$work/node2"
 page 4
 start_node 1
-await_health
+eventually 120 tolerates_failure 1
 stop_writer
 require_acknowledged old
 expect 0 old -e 'SELECT @@read_only'

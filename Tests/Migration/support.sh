@@ -48,6 +48,7 @@ start_node() {
 }
 
 await_health() { eventually 120 ddbnode status "$work/node2"; }
+tolerates_failure() { [[ $(ddbnode status "$work/node$1" --json) == *'"failures_tolerated":1'* ]]; }
 start_cluster() { for number in 1 2 3; do start_node $number; done; await_health; }
 master() { ddbnode status "$work/node$1" --json | python3 -c 'import json, sys; print(json.load(sys.stdin)["master"])' || true; }
 
@@ -100,3 +101,14 @@ refuse() {
 same() { diff <(old -e "$1" 2>&1) <(stored 2 -e "$1" 2>&1) || fail "the two sides differ in: $1"; }
 # usage: await_position NUMBER   Waits until a node has applied what the cluster has committed.
 await_position() { ddbnode console "$work/node$1" -e '.consistency linearizable' -e 'SELECT COUNT(*) FROM ddbnode.epochs' >/dev/null; }
+
+# usage: reports PATTERN   The status of node 1 must be a failure that matches.
+reports() { local output; ! output=$(ddbnode status "$node" 2>&1) && grep "$1" <<<"$output"; }
+
+# usage: mount_small DIRECTORY SIZE
+mount_small() {
+    mkdir "$1"
+    mount -t tmpfs -o "size=$2,mode=700" tmpfs "$1" 2>/dev/null || skip "this part needs root, to mount a small file system"
+    cleanups=("umount --lazy $work/$1" "${cleanups[@]}")
+}
+fill_disk() { cat /dev/zero >"$1/filling" 2>/dev/null || true; }

@@ -58,7 +58,7 @@ class Node(HarnessNode):
     def __init__(self, home, number, master, host):
         port, self.mysql, self.http = free_port(), free_port(), free_port()
         settings = {"authentication": "accounts", "http": {"listen": f"{host.address}:{self.http}"},
-                    "cluster": {"name": "shop", "secret": "the-secret-of-these-nodes"}}
+                    "cluster": {"name": "shop", "secret": "the-secret-of-these-nodes"}, "backup": {"repository": f"{home}/repository"}}
         super().__init__(home, number, os.environ["DDBNODE"], master, settings, host, port, self.mysql)
 
     def fetch(self, path, method="GET"):

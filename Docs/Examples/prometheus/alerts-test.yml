@@ -1,4 +1,4 @@
-# promtool test rules alerts-test.yml: each alert is silent through ten good minutes, and fires in five bad ones.
+# promtool test rules alerts-test.yml: each alert is silent through ten good minutes, and fires in the bad ones that follow.
 rule_files: [alerts.yml]
 evaluation_interval: 5s
 tests:
@@ -222,3 +222,33 @@ tests:
         exp_alerts:
           - exp_labels: {job: ddbnode, instance: a, severity: warning}
             exp_annotations: {summary: "The disk of the node's data directory is nearly full."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_backup_last_restorable_time_seconds{job="ddbnode",instance="a"}', values: 0+5x120 600+0x200}
+    alert_rule_test:
+      - {alertname: DdbnodeBackupStale, eval_time: 10m}
+      - alertname: DdbnodeBackupStale
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The last minutes cannot be restored from the backup repository."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_backup_chain_broken{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeBackupChainBroken, eval_time: 10m}
+      - alertname: DdbnodeBackupChainBroken
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "The archive has a gap, and waits for a new base backup."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_backup_drill_overdue{job="ddbnode",instance="a"}', values: 0+0x120 1+0x200}
+    alert_rule_test:
+      - {alertname: DdbnodeRestoreDrillOverdue, eval_time: 10m}
+      - alertname: DdbnodeRestoreDrillOverdue
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, instance: a, severity: warning}
+            exp_annotations: {summary: "A restore drill has failed or is overdue."}

@@ -10,6 +10,7 @@ import NodeConfig
 package import NodeCore
 import NodeLogging
 import ReplicationLog
+import Restore
 import Synchronization
 package import Telemetry
 
@@ -43,6 +44,7 @@ package import Telemetry
     private var broken: (history: String, reason: String)?
     private var error: String?
     private var isBusy: Bool = false, isDrilling: Bool = false, wasMaster: Bool = false
+    private var wasPromotedByForce: Bool = false
     private var nextReviewMs: Int = 0
     /// The last time at which this node was archiving, or had no reason to.
     private var lastArchiving: Moment = .now
@@ -62,6 +64,7 @@ package import Telemetry
     package func tick() {
         guard isConfigured else { return }
         if isMaster != wasMaster {
+            if wasMaster { wasPromotedByForce = false }
             stopArchiving()
             (wasMaster, nextReviewMs, error, broken) = (isMaster, 0, nil, nil)
         }
@@ -81,6 +84,9 @@ package import Telemetry
             audit("drill", failure)
         }
     }
+
+    /// The excluded nodes may still be archiving, with other transactions under the same numbers.
+    package func promotedByForce() { wasPromotedByForce = true }
 
     private func audit(_ job: String, _ failure: OperationFailure?) {
         context.log.logAndAudit("a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
@@ -129,6 +135,14 @@ package import Telemetry
 
     private func open() {
         let (access, replacing, applied) = (BackupAccess(context), broken?.history, context.appliedPosition)
+        guard !wasPromotedByForce else {
+            return ask { () throws(OperationFailure) in
+                try ArchiveIdentity(on: access.connect())
+            } then: { [self] identity in
+                (wasPromotedByForce, nextReviewMs) = (false, 0)
+                if let identity { breakChain(identity.history, "this node was promoted by force") }
+            }
+        }
         ask { () throws(OperationFailure) -> (History, [Moment], Moment?) in
             let history = try access.openHistory(replacing: replacing) { applied.value }
             return (history, try history.bases().map(\.time), history.lastDrill())

@@ -40,7 +40,7 @@ struct OptionFile {
             } else if let group = raw.prefixMatch(of: /\s*\[\s*(.*?)\s*\]/) {
                 applies = groups.contains(group.1.lowercased())
             } else if applies, !raw.contains(/^\s*([#;]|$)/) {
-                guard let match = raw.wholeMatch(of: /\s*([\w.-]+)\s*(?:=\s*(?:"(.*)"|'(.*)'|([^#]*?)))?\s*(?:#.*)?/) else {
+                guard let match = raw.wholeMatch(of: /\s*([\w.-]+)\s*(?:=\s*(?:"(.*?)"|'(.*?)'|([^#]*?)))?\s*(?:#.*)?/) else {
                     throw CommandFailure("\(path):\(index + 1): this line is not an option", .usage)
                 }
                 let value = Self.unescaped(match.2 ?? match.3 ?? match.4 ?? "ON")

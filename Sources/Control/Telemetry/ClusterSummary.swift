@@ -38,6 +38,7 @@ package struct ClusterSummary: Sendable {
             if reports.contains(where: \.isFailoverPaused) { return (.critical, "Writes have stopped: there is no master, and failover is paused.") }
             return (.critical, "Writes have stopped: there is no master.")
         }
+        if masterReport.isImporting { return (.warning, "Reads work, but writes are refused during the import; see ddbnode import status.") }
         guard masterReport.acceptsWrites else { return (.critical, "Writes have stopped: the master, node \(masterReport.id), can't take them.") }
         if masterReport.databaseUnresponsiveMs > Self.silenceThresholdMs {
             return (.critical, "Writes wait: the database of the master, node \(masterReport.id), does not answer.")

@@ -21,6 +21,8 @@ package struct NodeReport: Equatable, Sendable {
     /// Whether the node serves reads or, on a witness, is ready to vote.
     package var isServing = false
     package var acceptsWrites = false
+    /// Whether an import makes this master refuse the writes of clients.
+    package var isImporting: Bool = false
     package var isInContactWithMaster = false
     /// Whether the node counts toward the quorum that commits wait for.
     package var isSynchronous = false
@@ -86,7 +88,7 @@ extension NodeReport {
     private static var flagKeyPaths: [WritableKeyPath<Self, Bool>] {
         [
             \.isDatabaseHealthy, \.isServing, \.acceptsWrites, \.isInContactWithMaster, \.isSynchronous, \.isFailoverPaused, \.hasAutomaticFailover,
-            \.hasHealthProblem,
+            \.hasHealthProblem, \.isImporting,
         ]
     }
     private static var numberKeyPaths: [WritableKeyPath<Self, Int>] { [\.id, \.epoch, \.clientCount, \.databaseUnresponsiveMs] }

@@ -58,15 +58,18 @@ package final class RestoredDatabase {
             throw OperationFailure("mbstream cannot be started")
         }
         close(ends[0])
+        let pipe = Overlap()
         let sent = Result { () throws(OperationFailure) in
-            for index in 0..<base.partCount {
+            for index in 0..<base.partCount where !program.hasEnded {
                 try requireFreeSpace(in: work)
                 progress("unpacking part \(index + 1) of \(base.partCount)")
                 let part = try plan.history.readPart(index, of: base)
                 part.withUnsafeBytes(hash.update)
-                if (try? FileIO.write(part, to: ends[1])) == nil { break }
+                // A write fails only if mbstream has ended, whose own message is the better one.
+                try pipe.start { [end = ends[1]] in try? FileIO.write(part, to: end) }
             }
         }
+        try? pipe.wait()
         close(ends[1])
         let code = program.wait()
         try sent.get()

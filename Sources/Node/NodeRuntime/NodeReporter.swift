@@ -235,8 +235,10 @@ extension NodeReporter: MonitoredNode {
         (report.isDatabaseHealthy, report.databaseUnresponsiveMs) = (context.database.isUp && probe.healthProblem == nil, probe.unansweredPingMs)
         report.isServing = node.database.isServing && !isRemoved && !context.isStopping && (context.isWitness || report.isDatabaseHealthy)
         if isFirstStartPending { report.isServing = false }
-        if roles.isMaster, let refusal = node.importKeeper.writeRefusal { report.progressText = refusal.messageText }
         report.acceptsWrites = roles.isMaster && report.isServing && roles.current.activeRole?.writeRefusal == nil
+        if report.acceptsWrites, let refusal = node.importKeeper.writeRefusal {
+            (report.acceptsWrites, report.isImporting, report.progressText) = (false, true, refusal.messageText)
+        }
         (report.isFailoverPaused, report.hasAutomaticFailover, report.isInContactWithMaster) = (
             isFailoverPaused, isAutoFailoverActive, roles.leaderLink?.hasRecentHeartbeat ?? false
         )

@@ -55,7 +55,7 @@ final class StatementDriver {
             context.mayHaveTemporaryIndex = environment.sharedState.mayHaveTemporaryIndex.isSet
         } else {
             context.isThrottling = environment.sharedState.writeGate.isThrottling
-            context.delaysInserts = environment.sharedState.insertDelay.isActive(nowMs: context.nowMs)
+            context.delaysInserts = environment.sharedState.insertDelay.isActive(nowMs: context.nowMs, inTransaction: scope.state.inTransaction)
         }
         return context
     }

@@ -1,16 +1,21 @@
 package import BlockingClient
 package import ClusterModel
 import Digests
+import Synchronization
 
 /// Stores a mariadb-backup stream in parts. The manifest, which is written last, makes the backup exist.
-package final class BaseWriter {
+///
+/// One caller at a time may use it.
+package final class BaseWriter: @unchecked Sendable {
     private static let partBytes: Int = 8 << 20
 
     private let history: History
     private let name: String = History.makeID()
     private let hash: StreamHash = StreamHash()
     private var buffer: [UInt8] = []
-    private var partCount: Int = 0, storedBytes: Int = 0
+    private let uploads: Overlap = Overlap()
+    private let storedBytes: Atomic<Int> = Atomic(0)
+    private var partCount: Int = 0
     package private(set) var bytes: Int = 0
 
     package init(_ history: History) { self.history = history }
@@ -23,21 +28,28 @@ package final class BaseWriter {
     }
 
     private func writePart() throws(OperationFailure) {
-        storedBytes += try history.repository.write(history.partName(partCount, ofBase: name), buffer[...])
+        try uploads.start { [self, buffer, partCount] () throws(OperationFailure) in
+            storedBytes.add(try history.repository.write(history.partName(partCount, ofBase: name), buffer[...]), ordering: .relaxed)
+        }
         partCount += 1
-        buffer.removeAll(keepingCapacity: true)
+        buffer = []
+        buffer.reserveCapacity(Self.partBytes + Self.partBytes / 8)
     }
 
     /// - Parameter digest: the sender's hash of the stream.
     package func finish(at position: Position, digest: [UInt8], serverOptions: [String: String]) throws(OperationFailure) {
         guard digest == hash.digest() else { throw OperationFailure("the stream was damaged on its way") }
         if !buffer.isEmpty { try writePart() }
+        try uploads.wait()
         let fields = [
-            "position": "\(position)", "time": "\(Moment.now.seconds)", "parts": "\(partCount)", "bytes": "\(bytes)", "stored": "\(storedBytes)",
-            "digest": Digests.hex(digest),
+            "position": "\(position)", "time": "\(Moment.now.seconds)", "parts": "\(partCount)", "bytes": "\(bytes)",
+            "stored": "\(storedBytes.load(ordering: .relaxed))", "digest": Digests.hex(digest),
         ]
         try history.repository.write("\(history.id)/base/\(name)/manifest", fields: fields.merging(serverOptions.map { ("--" + $0, $1) }) { $1 })
     }
 
-    package func discard() { try? history.repository.removeAll(in: "\(history.id)/base/\(name)") }
+    package func discard() {
+        try? uploads.wait()
+        try? history.repository.removeAll(in: "\(history.id)/base/\(name)")
+    }
 }

@@ -106,3 +106,17 @@ compare_failover_silent() {
         time_failover failover-silent "$pair" STOP
     done
 }
+
+# A minute of full load for each pair. Any election is a false one, because no node fails.
+compare_elections() {
+    local minute before
+    start_cluster steady '"majority"'
+    note_driver_port steady steady-drivers
+    note row elections 'elections in a minute under 64 writers' - elections lower 0
+    for ((minute = 1; minute <= ${pairs:?}; minute++)); do
+        before=$(status_field steady-slave1 epoch)
+        progress "elections: minute $minute of $pairs: $(seconds=60 rate_at steady-drivers oltp_write_only 64 --mysql-password=) transactions/s"
+        note value elections ddbnode "$minute" $(($(status_field steady-slave1 epoch) - before))
+    done
+    stop_and_forget steady-slave1 steady-slave2 steady
+}

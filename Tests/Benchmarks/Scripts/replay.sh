@@ -15,7 +15,7 @@ compare_replay() {
         start_cluster replay '"majority"'
         touch "$work/replay-cluster.ready"
     fi
-    ask_node "$3" .status | awk '$1 == "mysql" { sub(/.*:/, "", $2); print $2 }' >"$work/replay-drivers.port"
+    note_driver_port "$3" replay-drivers
     note row "$1" "$2, 16 connections" 'without replay' 1/s higher "$4"
     for ((pair = 1; pair <= ${pairs:?}; pair++)); do
         progress "$1: pair $pair of $pairs"

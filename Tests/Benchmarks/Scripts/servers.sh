@@ -69,6 +69,11 @@ node_database_pid() { cat "$work/$1"/mariadb/*.pid; }
 # SQL over the text protocol.
 ask_node() { "$ddbnode" console "127.0.0.1:$(port_of "$1")" --format tsv -e "$2"; }
 
+status_field() { ask_node "$1" .status | awk -F '\t' -v name="$2" '$1 == name { print $2 }'; }
+
+# note_driver_port <node> <name>: makes the node's MySQL port known under that name.
+note_driver_port() { status_field "$1" mysql | sed 's/ .*//; s/.*://' >"$work/$2.port"; }
+
 # SQL to a server's socket.
 ask_socket() { mariadb --no-defaults --socket="$1" --user=bench --password="$password" --batch --skip-column-names -e "$2"; }
 

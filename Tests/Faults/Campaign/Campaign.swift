@@ -110,6 +110,7 @@ final class Campaign {
         if let explanation = try wait(milliseconds: 60_000, until: { cluster.unwell }) {
             violations.append(Violation(.wrongHealth, nil, "60 s after the load ended \(explanation)"))
         }
+        if violations.isEmpty { violations = try Restores(cluster: cluster).violations(history, check, final: contents[0]) }
         load.history.withLock { history in for violation in violations { history.broke(violation) } }
     }
 

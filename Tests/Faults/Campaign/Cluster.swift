@@ -23,6 +23,8 @@ final class Cluster {
     let commandLog: String
     /// Nil where nodes don't fail over.
     let electionTimeoutMs: Int?
+    /// The ID of the backup history with which the cluster began.
+    private(set) var firstHistory: String?
     private var emptyDatabase: EmptyDatabase?
 
     init(in work: String, ddbnode: String, electionTimeoutMs: Int?, wantsNamespaces: Bool) throws(Failure) {
@@ -110,8 +112,13 @@ final class Cluster {
 
     /// Starts all, and makes the tables on them.
     func start() throws(Failure) {
-        try nodes.launchCluster(Self.settings(electionTimeoutMs: electionTimeoutMs))
+        var settings = Self.settings(electionTimeoutMs: electionTimeoutMs)
+        settings["backup"] = Restores(cluster: self).settings
+        try nodes.launchCluster(settings)
         try makeTables()
+        let problem = try wait(milliseconds: 90_000) { nodes[0].statusField("backup.first_restorable") ?? "-" == "-" ? "no base backup" : nil }
+        if let problem { throw Failure("the cluster did not start: \(problem)") }
+        firstHistory = nodes[0].statusField("backup.history")
     }
 
     private func makeTables() throws(Failure) {

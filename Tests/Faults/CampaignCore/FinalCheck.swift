@@ -40,6 +40,17 @@ package struct FinalCheck {
         }
     }
 
+    /// Checks a restore that ends with the transaction of `last` against the history, and against what a node holds at the end.
+    package func violations(restored: NodeContents, through last: Write, final: NodeContents) -> [Violation] {
+        let wrong = history.writes.compactMap { write -> Violation? in
+            let (found, kept) = (count(write, on: restored), count(write, on: final))
+            let allowed = write.isOrdered(upTo: last).map { $0 ? [kept] : [0] } ?? [0, kept]
+            guard !allowed.contains(found) else { return nil }
+            return Violation(.wrongRestore, write.value, "the restore through \(last.gtid ?? "-") holds \(found) times \(write.explanation)")
+        }
+        return wrong + rowsUnasked(restored) + sumsWrong(restored)
+    }
+
     private func count(_ write: Write, on node: NodeContents) -> Int {
         write.isTransfer ? node.ledger[write.value]?.count ?? 0 : node.registers[write.value] ?? 0
     }

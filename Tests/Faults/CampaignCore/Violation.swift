@@ -27,6 +27,8 @@ package struct Violation: Equatable, Sendable {
         case harm
         /// `ddbnode verify` found nodes that differ, or could not compare them.
         case notVerified
+        /// A restore from the backup repository failed, or holds other writes than those up to its target.
+        case wrongRestore
     }
 
     package let kind: Kind

@@ -1,5 +1,6 @@
 import AdminAPI
 import BlockingClient
+import CSystem
 import ClusterModel
 import LocalDatabase
 
@@ -76,7 +77,9 @@ final class InitialCopy {
     }
 
     private func copyRows(of tables: [Table], _ snapshot: SourceSnapshot) throws(OperationFailure) {
-        let connections = try (0..<TargetCluster.loaderCount).map { index throws(OperationFailure) in try cluster.connect(.loader(index)) }
+        // More connections than cores only interleave the rows, which leaves pages half full.
+        let count = min(TargetCluster.loaderCount, max(2, Int(ddb_core_count())))
+        let connections = try (0..<count).map { index throws(OperationFailure) in try cluster.connect(.loader(index)) }
         let (loader, start, total) = (try RowLoader(connections), ContinuousClock.now, tables.reduce(0) { $0 + $1.bytes })
         var finishedBytes = 0
         status["total_bytes"] = "\(total)"

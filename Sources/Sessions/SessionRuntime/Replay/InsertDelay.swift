@@ -11,8 +11,10 @@ final class InsertDelay: Sendable {
     private let quietAtMs = Atomic<Int>(0)
     private let runningCount = Atomic<Int>(0)
 
-    func isActive(nowMs: Int) -> Bool {
-        nowMs < deadlineMs.load(ordering: .relaxed) && (runningCount.load(ordering: .relaxed) > 0 || nowMs < quietAtMs.load(ordering: .relaxed))
+    /// - Parameter inTransaction: A replay may be waiting for that transaction's locks, so the transaction waits only while replays advance.
+    func isActive(nowMs: Int, inTransaction: Bool) -> Bool {
+        guard nowMs < deadlineMs.load(ordering: .relaxed) else { return false }
+        return nowMs < quietAtMs.load(ordering: .relaxed) || !inTransaction && runningCount.load(ordering: .relaxed) > 0
     }
 
     func masterBegan(nowMs: Int) {

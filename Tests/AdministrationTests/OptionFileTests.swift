@@ -1,0 +1,41 @@
+import Glibc
+import NodeConfig
+import Testing
+
+@testable import Provisioning
+
+struct OptionFileTests {
+    private func options(_ bytes: [UInt8]) throws -> [String] {
+        var template = Array("/tmp/ddbnode-my.XXXXXX".utf8CString)
+        let descriptor = mkstemp(&template)
+        let path = template.withUnsafeBytes { String(decoding: $0.dropLast(), as: UTF8.self) }
+        defer { _ = (close(descriptor), unlink(path)) }
+        try #require(write(descriptor, bytes, bytes.count) == bytes.count)
+        return try OptionFile(path: path, series: "10.11").lines.map { "\($0.option.name)=\($0.option.value)" }
+    }
+
+    @Test(arguments: [
+        ("sql-mode = ANSI # a comment", "sql_mode=ANSI"), ("\tslow_query_log  ", "slow_query_log=ON"), ("sql_mode =", "sql_mode="),
+        (#"init_connect = "SET @a = '#'" # the "first" one"#, "init_connect=SET @a = '#'"), (#"a = 'b' # isn't 'c'"#, "a=b"),
+        (#"a = "b\"c\sd""#, #"a=b"c d"#),
+    ])
+    func `a line has the value that the server reads`(line: String, option: String) throws {
+        #expect(try options(Array("[mysqld]\n\(line)\n".utf8)) == [option])
+    }
+
+    @Test func `only the groups of this server and series apply`() throws {
+        let text = "[client]\na=1\n[MySQLd] # main\nb=2\n[mariadb-10.5]\nc=3\n[mariadb-10.11]\nd=4\n; e=5\n[mysqld_safe]\nf=6"
+        #expect(try options(Array(text.utf8)) == ["b=2", "d=4"])
+    }
+
+    @Test func `a byte order mark, CRLF and a Latin-1 comment change nothing`() throws {
+        #expect(try options(Array("\u{FEFF}[mysqld]\r\na = 1\r\n\r\nb\r\n".utf8)) == ["a=1", "b=ON"])
+        #expect(try options(Array("[mysqld]\n# gr".utf8) + [0xF6, 0xDF] + Array("er\na = 1\n".utf8)) == ["a=1"])
+    }
+
+    @Test func `a line that is no option, and a missing include, are errors`() {
+        for text in ["[mysqld]\ntwo words\n", "!include /nonexistent/my.cnf\n"] {
+            #expect(throws: (any Error).self) { try options(Array(text.utf8)) }
+        }
+    }
+}
