@@ -34,7 +34,7 @@ start_node 1
 eventually 60 new -e 'INSERT INTO d.t VALUES (5)'
 for number in 2 3; do start_node $number; done
 eventually 60 mariadb --no-defaults -h 127.0.0.1 -P $((port + 101)) -e 'INSERT INTO d.t VALUES (6)'
-eventually 60 grep 'another cluster' node1.log node2.log node3.log
+eventually 60 grep 'two clusters have this name' node1.log
 ids='SELECT CONCAT("[", GROUP_CONCAT(id ORDER BY id), "]") FROM d.t'
 expect '[1,3,5]' new -e "$ids"
 for number in 2 3; do await_position $number; expect '[1,3,4,6]' stored $number -e "$ids"; done

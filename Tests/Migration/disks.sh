@@ -13,14 +13,19 @@ refuse 'disk' ddbnode import start "$node" "${from[@]}"
 rm node1/filling
 
 start_writer $source_port 1
-ddbnode import start "$node" "${from[@]}" >start.log 2>&1 &
+timeout 200 ddbnode import start "$node" "${from[@]}" >start.log 2>&1 &
 pids[start]=$!
 eventually 60 sh -c "ddbnode import status $node | grep bulk"
 fill_disk node1
-eventually 60 reports 'disk'
+eventually 60 reports 'disk\|space'
 await_writes
 rm node1/filling
-eventually 240 sh -c "ddbnode import status $node | grep 'lag of 0 s'"
+# MariaDB waits for space in some writes, and fails in others.
+if ! wait "${pids[start]}"; then
+    expect 'No space left' cat start.log
+    timeout 200 ddbnode import start "$node" "${from[@]}" >start.log 2>&1
+fi
+unset 'pids[start]'
 ddbnode import cutover "$node" --yes | tail -n 1
 stop_writer
 require_acknowledged stored 1

@@ -106,7 +106,8 @@ final class ImportDriver {
         } catch {
             failedCopies += error.isTransient ? 0 : 1
             guard failedCopies >= Self.copyAttemptsMax else { throw .transient("\(error); the copy starts again") }
-            try record.commit([.phase: ImportPhase.aborting.rawValue, .error: error.description])
+            let message = "the copy was given up, and the source is unchanged: \(error); remove the cause, and run ddbnode import start again"
+            try record.commit([.phase: ImportPhase.aborting.rawValue, .error: message])
         }
     }
 
