@@ -97,7 +97,8 @@ let product: [Target] = [
         "Sources/Control/Provisioning",
         [
             "AdminAPI", "AdminClient", "ClusterModel", "Consensus", "Console", "DataDirectory", "Digests", "EventLoop", "JoinTokens",
-            "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "NodeConfig", "NodeLogging", "Replication", "SystemIO", "TLS", "Telemetry",
+            "LocalDatabase", "Logging", "Maintenance", "MariaDBConnector", "NodeConfig", "MariaDBServer", "NodeLogging", "Replication", "SystemIO",
+            "TLS", "Telemetry",
         ]),
     module("Sources/Control/Console", ["CEdit", "CSystem", "ClusterModel", "EventLoop", "StatementGate", "TLS", "TextProtocol"]),
     module(
@@ -195,7 +196,7 @@ let product: [Target] = [
     module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase"]),
     module(
         "Sources/MariaDB/Restore",
-        ["BackupRepository", "BlockingClient", "CSystem", "ClusterModel", "Digests", "StatementGate", "SystemIO"]),
+        ["BackupRepository", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate", "SystemIO"]),
     module(
         "Sources/Storage/BackupRepository", ["BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "SystemIO"]),
     module(

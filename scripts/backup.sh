@@ -11,6 +11,7 @@ usage: scripts/backup.sh [part ...]
   manual, manual-s3   the commands of Docs/Backup.md, on an encrypted directory or in MinIO, which needs micromamba
   faults, faults-s3   kills of nodes, a stalled store and the loss of all nodes under load, then restores to random GTIDs
   damage              stock tools, damaged objects, retention, drills, a broken chain and another cluster's repository
+  tables              restore-table for many kinds of tables, under unusual server options
   survivors           XA, a wrong key, an interrupted drill, and old nodes that meet a restored cluster
   disks               a full disk under the repository and under a restore; needs root
   listing             a listing of several pages in MinIO
@@ -21,7 +22,7 @@ instead of building one.
 TEXT
 }
 
-all=(manual damage faults survivors disks manual-s3 faults-s3 listing)
+all=(manual damage faults tables survivors disks manual-s3 faults-s3 listing)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

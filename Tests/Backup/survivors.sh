@@ -22,7 +22,7 @@ refuse 'give its key file' ddbnode backup list --repository "$DDBNODE_BACKUP_REP
 say "an interrupted drill"
 ddbnode backup verify "${repository[@]}" --scratch scratch >verify.log 2>&1 &
 pids[verify]=$!
-eventually 30 sh -c 'ls scratch/*/mariadb/ibdata1'
+until compgen -G 'scratch/*/mariadb/ibdata1' >/dev/null; do kill -0 "${pids[verify]}" || fail "the drill ended too early"; done
 stop KILL verify
 eventually 30 rmdir scratch
 
@@ -39,6 +39,8 @@ ids='SELECT CONCAT("[", GROUP_CONCAT(id ORDER BY id), "]") FROM d.t'
 expect '[1,3,5]' new -e "$ids"
 for number in 2 3; do await_position $number; expect '[1,3,4,6]' stored $number -e "$ids"; done
 [ "$(status_of 1 members | wc -w)" -eq 1 ] || fail "the restored cluster has accepted an old node"
+
+expect "$(status_of "$(master 2)" backup.history)" ddbnode log search "$node" --table d.t
 
 say "each cluster has its own history"
 has_history() { [ "$(status_of "$1" backup.first_restorable)" != - ] && is_archived "$1"; }

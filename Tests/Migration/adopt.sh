@@ -9,7 +9,7 @@ create_source
 old -e "SET gtid_domain_id = 3; INSERT INTO shop.visits VALUES (0, 0); SET GLOBAL gtid_strict_mode = 0, gtid_slave_pos = CONCAT(@@gtid_binlog_pos, ',5-5-5')"
 mkdir conf.d
 printf '[client]\nport = 1\n[mysqld]\nlog-bin = old-bin\nmax_connections = 500 # many\n!includedir %s/conf.d\n' "$work" >my.cnf
-printf '[mariadb]\nsql-mode = "ANSI_QUOTES"\nslow_query_log\nno_such_option = 1\n[mysqld-5.5]\nsql-mode = ORACLE\n' >conf.d/50-server.cnf
+printf '[mariadb]\nsql-mode = "ANSI_QUOTES"\nslow_query_log\nskip-host-cache\nno_such_option = 1\n[mysqld-5.5]\nsql-mode = ORACLE\n' >conf.d/50-server.cnf
 adopt=("${runner[@]}" ddbnode adopt --datadir old --data node1 --defaults-file my.cnf)
 run_node() {
     "${runner[@]}" ddbnode --config node1/node.json --listen "$node" --no-console >>node1.log 2>&1 &
@@ -20,12 +20,13 @@ stop_node() { ddbnode console "$work/node1" -e .shutdown >/dev/null; wait "${pid
 refuse 'stop it first' "${adopt[@]}"
 accounts='SELECT * FROM mysql.global_priv ORDER BY 1, 2; SELECT * FROM mysql.tables_priv; SHOW DATABASES; SELECT @@gtid_slave_pos, @@gtid_binlog_pos'
 before=$(old -e "$accounts")
+if [ ${#runner[@]} -gt 0 ]; then old -e "ALTER USER root@localhost IDENTIFIED BY 'root secret'"; fi
 stop TERM old
 inode=$(stat -c %i old/ibdata1)
 
 if [ ${#runner[@]} -eq 0 ]; then
     "${adopt[@]}" >adopt.log
-    for text in 'my.cnf:4: log_bin was dropped' 'my.cnf:5: max_connections was dropped' '50-server.cnf:4: no_such_option was dropped'; do
+    for text in 'my.cnf:4: log_bin was dropped' 'my.cnf:5: max_connections was dropped' '50-server.cnf:5: no_such_option was dropped'; do
         expect "$text" cat adopt.log
     done
     run_node
@@ -36,6 +37,13 @@ if [ ${#runner[@]} -eq 0 ]; then
     start_source
     diff <(echo "$before") <(old -e "$accounts") || fail "the undo did not restore the server"
     stop TERM old
+    rm -r node1
+
+    ddbnode adopt --datadir old --data node1 --defaults-file my.cnf --listen "$node" >adopt.log
+    expect 'ddbnode token create' cat adopt.log
+    expect 'masterListen' cat node1/node.json
+    ddbnode check-config node1/node.json >/dev/null
+    ddbnode adopt --undo --data node1 >/dev/null
     rm -r node1
 fi
 
@@ -49,6 +57,7 @@ if [ ${#runner[@]} -eq 0 ]; then
     await_health
     ddbnode verify "$work/node1" >/dev/null
 else
+    expect 'password of root@localhost stops working' cat adopt.log
     expect 11.8 cat node1/mariadb/mariadb_upgrade_info
 fi
 stop_node

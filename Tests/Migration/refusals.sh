@@ -43,6 +43,21 @@ refuse 'counter' import cutover --yes
 is_writable >/dev/null
 old -e 'SET sql_log_bin = 0; UPDATE shop.counter SET value = 0'
 
+say "sessions with other settings"
+old -e "SET sql_mode = 'ANSI_QUOTES,NO_BACKSLASH_ESCAPES', system_versioning_alter_history = KEEP; ALTER TABLE shop.prices ADD note TEXT;
+    BEGIN; INSERT INTO shop.visits VALUES (-1, 1); SAVEPOINT s; INSERT INTO shop.visits VALUES (-2, 1); COMMIT;
+    CREATE USER \"quoted\"; GRANT SELECT ON \"shop\".* TO \"quoted\""
+has_grant() { stored 2 -e 'SHOW GRANTS FOR quoted' | grep shop; }
+eventually 30 has_grant
+same 'SHOW CREATE TABLE shop.prices; SELECT * FROM shop.visits WHERE customer < 0'
+
+say "a source that replicates"
+old -e "SET GLOBAL replicate_ignore_table = 'shop.orders'"
+refuse 'clear its replicate_ignore_table' import cutover --yes --reverse
+old -e "SET GLOBAL replicate_ignore_table = ''; CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = $((source_port + 1)); START SLAVE SQL_THREAD"
+refuse 'the source is a replica' import cutover --yes
+old -e 'STOP SLAVE; RESET SLAVE ALL'
+
 say "a privileged writer"
 (while [ ! -e stop ]; do echo 'UPDATE shop.customer SET name = RAND() WHERE id = 1; DO SLEEP(0.01);'; sleep 0.02; done | old) &
 writer=$!

@@ -73,7 +73,7 @@ import SystemIO
         let search = LogSearch(
             table: values["table"], kind: values["kind"], since: since, limit: min(10_000, max(1, Int(values["limit"] ?? "") ?? 100)))
         job.report("searching the archive")
-        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in try search.run(in: history) }
+        run(job, on: searches, done: { _ in }) { () throws(OperationFailure) in try search.run(current: history) }
     }
 
     func restoreTable(
@@ -85,7 +85,7 @@ import SystemIO
         run(job, on: restores, done: done) { () throws(OperationFailure) in
             guard let target = RestoreTarget(message: values["target"] ?? "") else { throw OperationFailure("the request names no moment") }
             let live = try access.connect()
-            try restore.checkName(on: live)
+            try restore.check(on: live)
             try history.writeState()
             let plan = try RestorePlan(history.repository, target: target, history: values["history"], preferring: history.id)
             let restored = try RestoredDatabase(plan, work: access.scratchDirectory, progress: job.report)

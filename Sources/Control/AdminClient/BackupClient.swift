@@ -51,10 +51,11 @@ package struct BackupClient {
     }
 
     package func search(_ values: [String: String?]) throws(CommandFailure) {
-        let (rows, names) = (try run(.search, values, columnCount: 5), ["time", "gtid", "table", "kind", "rows"])
+        let (rows, names) = (try run(.search, values, columnCount: 6), ["time", "gtid", "table", "kind", "rows", "history"])
         let objects = rows.map { JSONValueTree.object(zip(names, $0).map { ($0, $0 == "rows" ? .number(Int($1)) : .text($1)) }) }
-        let lines = StatusScreen.table(names.map { $0.uppercased() }, rows.map { $0.map { $0.isEmpty ? nil : $0 } })
-        terminal.result(
-            rows.isEmpty ? ["No change matches. Without --since, the search covers 24 hours."] : lines, json: .object([("changes", .list(objects))]))
+        let count = rows.contains { !$0[5].isEmpty } ? 6 : 5
+        let lines = StatusScreen.table(names.prefix(count).map { $0.uppercased() }, rows.map { $0.prefix(count).map { $0.isEmpty ? nil : $0 } })
+        let none = "No change matches. Without --since, the search covers 24 hours. A DELETE in a system-versioned table counts as an update."
+        terminal.result(rows.isEmpty ? [none] : lines, json: .object([("changes", .list(objects))]))
     }
 }

@@ -51,7 +51,7 @@ package struct Adoption {
         let instructions: [String]
         do throws(CommandFailure) {
             instructions = try writeConfiguration(configPath, options, listen: listen, port: file?["port"].flatMap { UInt16($0) } ?? 3306)
-            try prepare(options, upgrades: upgrades)
+            dropped += try prepare(options, upgrades: upgrades)
             let owner = listen == nil ? nil : SystemService.owner
             Subprocess.run(["chown", "-R", owner.map { "\($0.user):\($0.group)" } ?? "\(geteuid())", "--", data])
         } catch {
@@ -126,10 +126,22 @@ package struct Adoption {
         for name in names where Self.isReplicationFile(name, among: names) { rename("\(database)/\(name)", "\(saved)/files/\(name)") }
     }
 
-    private func prepare(_ options: [String: String], upgrades: Bool) throws(CommandFailure) {
+    /// Returns a message for each login that the node will refuse.
+    private func prepare(_ options: [String: String], upgrades: Bool) throws(CommandFailure) -> [String] {
         terminal.progress(upgrades ? "running mariadb-upgrade" : "checking the files")
+        // The upgrade ends with FLUSH PRIVILEGES, after which that server asks for passwords.
+        if upgrades {
+            try OfflineServer.run(on: database, options: options) { server throws(CommandFailure) in
+                try server.run("mariadb-upgrade", "--force", "--skip-write-binlog", "--silent")
+            }
+        }
+        var rootLogins: [Substring] = []
         try OfflineServer.run(on: database, options: options) { server throws(CommandFailure) in
-            if upgrades { try server.run("mariadb-upgrade", "--force", "--skip-write-binlog", "--silent") }
+            let sql = """
+                SELECT CONCAT('root@', Host) FROM mysql.global_priv WHERE User = 'root' AND Host IN ('localhost', '127.0.0.1', '::1') \
+                AND JSON_VALUE(Priv, '$.authentication_string') NOT IN ('', 'invalid')
+                """
+            rootLogins = try server.run("mariadb", "-Ne", sql).split(separator: "\n")
             guard try server.run("mariadb", "-Ne", "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty else {
                 throw CommandFailure("the server has a database named ddbnode, which is reserved for the node; drop or rename it")
             }
@@ -137,6 +149,9 @@ package struct Adoption {
                 try server.run("mariadb-dump", "--no-create-info", "--skip-triggers", "--result-file=\(saved)/\(table).sql", "mysql", table)
             }
             try server.run("mariadb", "-e", "DELETE FROM mysql.gtid_slave_pos")
+        }
+        return rootLogins.map {
+            "The password of \($0) stops working, because the node reserves that account. Give applications that use it an account of their own."
         }
     }
 

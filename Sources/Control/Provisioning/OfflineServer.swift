@@ -1,6 +1,7 @@
 import AdminClient
 import DataDirectory
 import Glibc
+import MariaDBServer
 import SystemIO
 
 /// A MariaDB server that runs briefly on a data directory, without network, binlog or authentication.
@@ -21,7 +22,8 @@ struct OfflineServer {
             "--datadir=\(datadir)", "--socket=\(directory)/socket", "--pid-file=\(directory)/pid", "--skip-networking", "--skip-grant-tables",
             "--skip-slave-start", "--skip-log-bin", "--event-scheduler=OFF", "--innodb-buffer-pool-size=128M",
         ]
-        let words = ["mariadbd", "--no-defaults"] + options.map { "--\($0)=\($1)" } + own + (geteuid() == 0 ? ["--user=root"] : [])
+        let settings = ServerSetting.arguments(for: options.map(ServerSetting.init))
+        let words = ["mariadbd", "--no-defaults"] + settings + own + (geteuid() == 0 ? ["--user=root"] : [])
         guard let process = try? Subprocess(words, output: log) else { throw CommandFailure("mariadbd cannot be started") }
         let server = OfflineServer(process: process, directory: directory)
         defer {

@@ -21,6 +21,11 @@ package struct ServerSetting: Sendable, Equatable {
 
     var affectsFileFormat: Bool { Self.fileFormatOptions.contains(normalizedName) }
 
+    /// The arguments with which a temporary server treats data as the node's own does.
+    package static func arguments(for settings: [ServerSetting]) -> [String] {
+        Arguments.characterSetDefaults(for: settings) + settings.flatMap(\.arguments)
+    }
+
     /// The setting on mariadbd's command line.
     var arguments: [String] {
         let isOff = ["OFF", "FALSE", "0"].contains(value.uppercased())

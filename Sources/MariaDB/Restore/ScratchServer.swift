@@ -2,6 +2,7 @@ import BlockingClient
 import ClusterModel
 import Digests
 import Glibc
+import MariaDBServer
 import StatementGate
 import SystemIO
 
@@ -43,8 +44,11 @@ final class ScratchServer {
         defer { close(log) }
         do throws(SystemError) {
             try writeFile(work + "/account.sql", Array(account.utf8))
-            let defaults = ["mariadbd", "--no-defaults", "--character-set-server=utf8mb4"]
-            process = try Subprocess(defaults + options + own + (geteuid() == 0 ? ["--user=root"] : []), output: log)
+            let settings = options.map { $0.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false) }.map {
+                ServerSetting(name: String($0[0]), value: String($0.last ?? ""))
+            }
+            let words = ["mariadbd", "--no-defaults"] + ServerSetting.arguments(for: settings) + own
+            process = try Subprocess(words + (geteuid() == 0 ? ["--user=root"] : []), output: log)
         } catch {
             rmdir(directory)
             throw OperationFailure("the scratch server cannot be started: \(error)")

@@ -3,6 +3,9 @@ import ClusterModel
 
 /// Copies one table of a restored database into the live cluster, under a name that is free.
 package struct TableRestore: Sendable {
+    /// Other engines keep their rows in memory, in other tables or on other servers.
+    private static let storingEngines: Set<String> = ["InnoDB", "MyISAM", "Aria", "ARCHIVE", "CSV"]
+
     private let original: [String], copy: [String]
 
     /// Each name is a database and a table.
@@ -10,7 +13,9 @@ package struct TableRestore: Sendable {
 
     private static func quoted(_ name: [String]) -> String { name.map(Quoting.identifier).joined(separator: ".") }
 
-    package func checkName(on live: BlockingConnection) throws(OperationFailure) {
+    package func check(on live: BlockingConnection) throws(OperationFailure) {
+        // The job may have waited through a switchover. A later one ends the connection.
+        guard try live.value("SELECT @@GLOBAL.read_only") == "0" else { throw OperationFailure("this node is no longer master; run it again") }
         guard original.count == 2, copy.count == 2, !Table.systemDatabases.contains(copy[0]), copy[1].count <= 64 else {
             throw OperationFailure("the new name must be database.table, outside the system databases, with at most 64 characters")
         }
@@ -20,10 +25,11 @@ package struct TableRestore: Sendable {
         }
     }
 
-    /// The copy has no foreign keys, whose names are taken and whose cascades would change it.
+    /// The copy has no foreign keys, whose names are taken and whose cascades would change it. It uses no sequence, which may be gone.
     static func definition(_ sql: String, named name: String) -> String {
         let lines = sql.split(separator: "\n").dropFirst().filter { !($0.hasPrefix("  CONSTRAINT ") && $0.contains(" FOREIGN KEY (")) }
-        return "CREATE TABLE \(name) (\n" + lines.joined(separator: "\n").replacing(",\n)", with: "\n)")
+        let body = lines.joined(separator: "\n").replacing(",\n)", with: "\n)")
+        return "CREATE TABLE \(name) (\n" + body.replacing(/\ DEFAULT\ nextval\((?:`(?:[^`]|``)+`\.?)+\)/, with: "")
     }
 
     /// The rows go into a table with a temporary name, so that a failure leaves nothing that looks complete. Returns their number.
@@ -31,8 +37,12 @@ package struct TableRestore: Sendable {
         throws(OperationFailure) -> Int
     {
         let scratch = try restored.connect()
-        guard let table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == original }) else {
-            throw OperationFailure("the table \(Self.quoted(original)) did not exist at \(restored.position)")
+        let name = try scratch.value("SELECT @@lower_case_table_names") == "0" ? original : original.map { $0.lowercased() }
+        guard let table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == name }) else {
+            throw OperationFailure("\(Self.quoted(original)) did not exist at \(restored.position), or was a view or a sequence")
+        }
+        guard Self.storingEngines.contains(table.engine) else {
+            throw OperationFailure("a backup does not have the rows of \(Self.quoted(original)), whose engine is \(table.engine)")
         }
         let partial = Self.quoted([copy[0], "ddbnode_partial_restore"])
         let definition = Self.definition(try scratch.rows("SHOW CREATE TABLE \(table.quotedName)").first?.last ?? "", named: partial)

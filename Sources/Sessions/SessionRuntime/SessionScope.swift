@@ -21,7 +21,7 @@ final class SessionScope {
         didSet {
             guard isReplaying != oldValue else { return }
             let delay = environment.sharedState.insertDelay
-            if isReplaying { delay.requestBegan() } else { delay.requestEnded(nowMs: EventLoop.nowMs()) }
+            if isReplaying { delay.requestBegan(nowMs: EventLoop.nowMs()) } else { delay.requestEnded(nowMs: EventLoop.nowMs()) }
         }
     }
 

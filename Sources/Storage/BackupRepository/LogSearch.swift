@@ -4,7 +4,6 @@ import ClusterModel
 
 /// Finds changes in the archive.
 package struct LogSearch: Sendable {
-    package static let columnNames: [String] = ["time", "gtid", "table", "kind", "rows"]
     private static let rowKinds: [EventType: String] = [.writeRowsV1: "insert", .updateRowsV1: "update", .deleteRowsV1: "delete"]
 
     private let table: String?, kind: String?
@@ -13,11 +12,22 @@ package struct LogSearch: Sendable {
 
     /// - Parameter kind: `insert`, `update`, `delete`, `ddl`, or the first word of a statement, such as `drop`.
     package init(table: String?, kind: String?, since: Moment, limit: Int) {
-        (self.table, self.kind, self.since, self.limit) = (table, kind, since, limit)
+        (self.table, self.kind, self.since, self.limit) = (table?.lowercased(), kind, since, limit)
     }
 
-    /// Returns the latest matches, oldest first. A match is the changes of one kind that one transaction made to one table.
-    package func run(in history: History) throws(OperationFailure) -> [[String]] {
+    /// Returns the latest matches of all histories, oldest first. A match is the changes of one kind that one transaction made to one table.
+    ///
+    /// Its columns are the time, GTID, table, kind, number of rows, and the history unless that is the current one.
+    package func run(current: History) throws(OperationFailure) -> [[String]] {
+        var found: [[String]] = []
+        for history in try current.repository.histories() where history.id != current.id && history.endTime >= since {
+            found += try run(in: history).map { $0 + [history.id] }
+        }
+        found += try run(in: current).map { $0 + [""] }
+        return found.sorted { $0[0] < $1[0] }.suffix(limit)
+    }
+
+    private func run(in history: History) throws(OperationFailure) -> [[String]] {
         var first: UInt64?
         try history.forEachSegment(after: 0) { segment in
             if segment.time >= since { first = segment.first }
@@ -45,7 +55,8 @@ package struct LogSearch: Sendable {
 
     private func matches(_ change: [String]) -> Bool {
         let isDDL = !Self.rowKinds.values.contains(change[1])
-        let names = change[0].split(separator: ", ")
+        // The server may ignore the case of names.
+        let names = change[0].lowercased().split(separator: ", ")
         // Dropping a database drops its tables.
         let hasTable = table.map { wanted in names.contains { $0 == wanted || $0.hasSuffix(".*") && wanted.hasPrefix($0.dropLast()) } }
         return (hasTable ?? !change[0].hasPrefix("ddbnode.")) && (kind == nil || kind == change[1] || kind == "ddl" && isDDL)
@@ -75,9 +86,10 @@ package struct LogSearch: Sendable {
 
     /// Returns the names of the tables, and the statement's first word. No other part of it is revealed.
     static func definitionChange(_ sql: String, database: String) -> [String]? {
-        let code = sql.replacing(/(?s)\/\*(?![!M]).*?\*\//, with: " ")
+        let noise = /(?s)\/\*(?![!M]).*?\*\/|\/\*M?!\d*|\*\/|(?:^|\s)(?:--\s|#)[^\n]*/
+        let code = sql.replacing(noise, with: " ").replacing(/(?is)^\s*SET\s+STATEMENT\b.*?\sFOR\s/, with: "")
         guard let verb = code.prefixMatch(of: /(?i)\s*(CREATE|ALTER|DROP|TRUNCATE|RENAME|GRANT|REVOKE)\b/) else { return nil }
-        let head = /(?i)\s*(?:OR\s+REPLACE\s+)?(TABLES?\b|DATABASE\b|SCHEMA\b)?\s*(?:IF\s+(?:NOT\s+)?EXISTS\s+)?/
+        let head = /(?i)\s*(?:(?:OR\s+REPLACE|IGNORE|ONLINE)\s+)*(TABLES?\b|DATABASE\b|SCHEMA\b)?\s*(?:IF\s+(?:NOT\s+)?EXISTS\s+)?/
         let (object, kind) = (code[verb.range.upperBound...].prefixMatch(of: head), verb.1.lowercased())
         guard let object, object.1 != nil || kind == "truncate" else { return ["", kind] }
         var (rest, names): (Substring, [String]) = (code[object.range.upperBound...], [])

@@ -50,7 +50,10 @@ struct TargetCluster: Sendable {
         if !grants.contains(where: { $0.contains(hash) }) {
             try main.run("GRANT ALL ON *.* TO \(account) IDENTIFIED BY PASSWORD '\(hash)' WITH GRANT OPTION")
         }
-        return try connect(.loader(0), user: Self.accountsUser, password: password)
+        let connection = try connect(.loader(0), user: Self.accountsUser, password: password)
+        // Otherwise a grant to an account that was left out would create it without a password.
+        try connection.run("SET SESSION sql_mode='NO_AUTO_CREATE_USER'")
+        return connection
     }
 
     private func connect(_ slot: Slot?, user: String, password: String) throws(OperationFailure) -> BlockingConnection {

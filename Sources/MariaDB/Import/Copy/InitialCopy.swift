@@ -40,7 +40,11 @@ final class InitialCopy {
         try create([.trigger, .event], definitions)
         try create(accounts)
         try copySettings()
-        notes += tables.filter { !$0.isTransactional }.map { "The table \($0.quotedName) was converted from \($0.engine) to InnoDB." }
+        for (engine, converted) in Dictionary(grouping: tables.filter { !$0.isTransactional }, by: \.engine).sorted(by: { $0.key < $1.key }) {
+            let names = converted.prefix(20).map(\.quotedName).joined(separator: ", ")
+            notes.append(
+                "These tables were converted from \(engine) to InnoDB: \(names)\(converted.count > 20 ? " and \(converted.count - 20) more" : "").")
+        }
         try noteWhatIsLeftOut()
         let phase: ImportPhase = source.isMariaDB ? .following : .copied
         try record.commit([.phase: phase.rawValue, .position: snapshot.position?.description ?? "", .notes: ImportRecord.encode(notes)])
@@ -106,7 +110,6 @@ final class InitialCopy {
 
     private func create(_ accounts: [Account]) throws(OperationFailure) {
         let target = try cluster.connectForAccounts(creatingOn: record.connection)
-        try target.run("SET SESSION sql_mode='NO_AUTO_CREATE_USER'")
         let existing = record.list(.existing)
         var created: [Account] = []
         for account in accounts {

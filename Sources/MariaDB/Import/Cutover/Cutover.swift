@@ -20,6 +20,9 @@ struct Cutover {
     func run(reverse: Bool) throws(OperationFailure) {
         let server = try record.source(cluster)
         let source = try server.connect(timeoutSeconds: 10)
+        guard try source.rows("SHOW GLOBAL STATUS LIKE 'Slaves_running'").allSatisfy({ $0.last == "0" }) else {
+            throw OperationFailure("the source is a replica; stop the writers of its primary, let it catch up, and run STOP ALL SLAVES on it")
+        }
         if let follower {
             guard try follower.follow(for: .seconds(5), until: SourcePosition(endOf: source)) else {
                 throw OperationFailure(
@@ -42,6 +45,27 @@ struct Cutover {
         try record.commit([.phase: ImportPhase.cuttingOver.rawValue, .restore: ImportRecord.encode(restore), .scheduler: runsEvents ? "ON" : ""])
         try catchUp(source)
         let start = ContinuousClock.now
+        let state: String
+        do throws(OperationFailure) {
+            state = try stopWrites(on: source, runsEvents: runsEvents, comparison: comparesAgain ? comparison : nil, replication)
+        } catch {
+            // This must not wait for the cluster, which may be unable to record anything.
+            try? Self.restoreSource(cluster, record)
+            throw error
+        }
+        try record.connection.run("START TRANSACTION")
+        if runsEvents { try record.connection.run(StoredSettings.replacingSQL(name: "event_scheduler", value: "ON")) }
+        try record.commit([
+            .phase: ImportPhase.cutOver.rawValue, .reverse: reverse ? "true" : "", .sourceState: state, .error: "",
+            .cutoverMs: "\(Int(start.duration(to: .now) / .milliseconds(1)))",
+            .notes: ImportRecord.encode(record.list(.notes) + [Self.persistenceNote(reverse: reverse)]),
+        ])
+    }
+
+    /// Makes the source read-only, and applies its last transactions. Returns its binlog state.
+    private func stopWrites(on source: BlockingConnection, runsEvents: Bool, comparison: Comparison?, _ replication: ReverseReplication?)
+        throws(OperationFailure) -> String
+    {
         // Events run with their definers' privileges, which may bypass read_only.
         if runsEvents { try source.run("SET GLOBAL event_scheduler=OFF") }
         do throws(OperationFailure) { try source.run("SET GLOBAL \(source.isMariaDB ? "read_only" : "super_read_only")=ON") } catch {
@@ -49,20 +73,14 @@ struct Cutover {
         }
         let state = try Self.binlogState(of: source)
         try catchUp(source)
-        if comparesAgain { try comparison.run() }
+        try comparison?.run()
         try replication?.start()
         // A client that ignores read_only gets some time to show itself.
         pause(milliseconds: 100)
         guard try Self.binlogState(of: source) == state else {
             throw OperationFailure("a privileged client wrote to the source although it was read-only; ddbnode import check names the candidates")
         }
-        try record.connection.run("START TRANSACTION")
-        if runsEvents { try record.connection.run(StoredSettings.replacingSQL(name: "event_scheduler", value: "ON")) }
-        try record.commit([
-            .phase: ImportPhase.cutOver.rawValue, .reverse: reverse ? "true" : "", .sourceState: state, .error: "",
-            .cutoverMs: "\(Int(start.duration(to: .now) / .milliseconds(1)))",
-            .notes: record.notes(adding: [Self.persistenceNote(reverse: reverse)]),
-        ])
+        return state
     }
 
     /// The import's account has created the roles. Their administrators on the source get them, if the cluster has those accounts.

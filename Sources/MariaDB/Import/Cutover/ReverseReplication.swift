@@ -23,6 +23,15 @@ struct ReverseReplication {
         guard try source.rows("SHOW ALL SLAVES STATUS").isEmpty else {
             throw OperationFailure("the source is a replica of another server; run RESET SLAVE ALL on it, or leave out --reverse")
         }
+        // A transaction that the source skips would be missing after a revert, without any error.
+        let filters = try source.variables().filter { name, value in
+            name.contains(/^replicate_(wild_)?(do|ignore|rewrite)_|^slave_skip_errors$/) && !["", "OFF"].contains(value)
+                && value != Self.settings.first { $0.key == name }?.value
+        }
+        guard filters.isEmpty else {
+            let names = filters.keys.sorted().joined(separator: ", ")
+            throw OperationFailure("the source would skip some of the cluster's writes; clear its \(names), or leave out --reverse")
+        }
         guard let address = cluster.mysqlAddress else {
             throw OperationFailure("the source needs a MySQL port to follow; set mysql.listen on the master")
         }

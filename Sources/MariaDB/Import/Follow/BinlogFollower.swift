@@ -121,7 +121,9 @@ final class BinlogFollower {
                 continue
             }
             try send(events: &events)
-            try record.connection.run(sql)
+            // The source has quoted the name by its session's sql_mode.
+            let quoting = sql.contains("\"") ? ["SET @mode=@@sql_mode, sql_mode='ANSI_QUOTES'", sql, "SET sql_mode=@mode"] : [sql]
+            for statement in quoting { try record.connection.run(statement) }
         }
         try send(events: &events)
     }

@@ -41,6 +41,7 @@ struct DefinitionApplier {
     /// The event sets the session's variables, so each statement gets a new connection.
     private func run(_ statement: SourceStatement) throws(OperationFailure) {
         let connection = try cluster.connect(.definitions)
+        try connection.run("SET SESSION system_versioning_alter_history=KEEP")
         for event in [format, statement.event] { try connection.run(bytes: binlogStatement(event)) }
     }
 
@@ -53,6 +54,7 @@ struct DefinitionApplier {
             let connection = try cluster.connectForAccounts(creatingOn: record.connection)
             // The default database may have been dropped, and then the statement does not need it.
             try? connection.run("USE \(Quoting.identifier(statement.database))")
+            try connection.run("SET SESSION sql_mode='\((["NO_AUTO_CREATE_USER"] + statement.quotingModes).joined(separator: ","))'")
             do throws(OperationFailure) { try connection.run(statement.sql) } catch {
                 if error.isTransient { throw error }
                 reason = "the cluster refuses it with error \(error.number), or had run it before a failover"

@@ -1,3 +1,4 @@
+import BinlogFormat
 import BlockingClient
 
 /// A statement in the source's binlog, and what the import does with it.
@@ -23,6 +24,13 @@ struct SourceStatement: Equatable {
         let code = String(sql.prefix(4096)).replacing(/(?s)\/\*(?![!M]).*?\*\/|(?m)(?:--\s|#)[^\n]*/, with: " ").replacing(/\/\*M?!\d*/, with: " ")
         let all = code.uppercased().split { !$0.isLetter && !$0.isNumber && $0 != "_" }.map(String.init)
         return all.starts(with: ["SET", "STATEMENT"]) ? Array(all.drop { $0 != "FOR" }.dropFirst()) : all
+    }
+
+    /// The flags of the session's `sql_mode` that change how the text is read. They are in the event's second status variable.
+    var quotingModes: [String] {
+        let variables = Array(event.dropFirst(EventHeader.byteCount + 13).prefix(14))
+        guard variables.count == 14, variables[0] == 0, variables[5] == 1 else { return [] }
+        return (variables[6] & 0x04 == 0 ? [] : ["ANSI_QUOTES"]) + (variables[8] & 0x10 == 0 ? [] : ["NO_BACKSLASH_ESCAPES"])
     }
 
     /// The first words, which name the kind of statement and reveal no value.

@@ -100,8 +100,13 @@ struct SourceCheck {
                 .obstacle, name, "The source's \(name) is \(variables[name] ?? "").",
                 "SET GLOBAL \(name) = '\(wanted)'; add it to my.cnf too, and make the applications reconnect.")
         }
-        let isReplica = variables["wsrep_on"] == "ON" || ((try? source.rows("SHOW ALL SLAVES STATUS")) ?? []).isEmpty == false
-        if isReplica, variables["log_slave_updates"] != "ON" {
+        let isReplica = ((try? source.rows("SHOW ALL SLAVES STATUS")) ?? []).isEmpty == false
+        if isReplica {
+            add(
+                .warning, "replica", "The source is a replica, so the cutover cannot stop its writes.",
+                "Import from its primary, or stop that server's writers and this one's replication before the cutover.")
+        }
+        if isReplica || variables["wsrep_on"] == "ON", variables["log_slave_updates"] != "ON" {
             add(
                 .obstacle, "log_slave_updates", "The source does not log other servers' writes.",
                 "Add log_slave_updates to its my.cnf, and restart it.")
@@ -126,12 +131,12 @@ struct SourceCheck {
 
     private mutating func checkTables(_ cluster: TargetCluster) throws(OperationFailure) {
         let tables = try Table.all(on: source)
+        let lockedMiB = tables.filter { !$0.isTransactional }.reduce(0) { $0 + $1.bytes } >> 20 + 1
         for table in tables {
             let (name, toInnoDB) = (table.quotedName, "ALTER TABLE \(table.quotedName) ENGINE=InnoDB;")
             if Definition.convertedEngines.contains(table.engine) {
-                add(
-                    .warning, "engine", "The table \(name) uses \(table.engine). It becomes InnoDB, and writes to it wait while it is read.", toInnoDB
-                )
+                let wait = "Writes to it wait while \(lockedMiB) MiB of such tables are read, at the start and at the cutover."
+                add(.warning, "engine", "The table \(name) uses \(table.engine), and becomes InnoDB. \(wait)", toInnoDB)
             } else if !table.isTransactional {
                 add(.obstacle, "unsupported-engine", "The table \(name) uses the engine \(table.engine), which cannot be imported.", toInnoDB)
             }

@@ -97,7 +97,7 @@ import SystemIO
         } catch {
             return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
         }
-        if !away.isEmpty { node.backup.promotedByForce() }
+        if !isSafe { node.backup.promotedByForce() }
         let (list, lost) = (away.map { "\($0)" }.joined(separator: ","), isSafe ? "nothing" : "what was acknowledged beyond it, if anything")
         context.log.logAndAudit("made master by an operator without the others", ["without": list, "keeps": logEndText, "lost": lost], as: .warning)
         absentVoters = AdminResult.AbsentVoters(away, logEnd: logEnd, mayHaveLostWrites: !isSafe)

@@ -23,7 +23,10 @@ final class InsertDelay: Sendable {
     }
 
     /// A request of a replay has arrived.
-    func requestBegan() { runningCount.wrappingAdd(1, ordering: .relaxed) }
+    func requestBegan(nowMs: Int) {
+        quietAtMs.max(nowMs + Self.afterRequestMs, ordering: .relaxed)
+        runningCount.wrappingAdd(1, ordering: .relaxed)
+    }
 
     func requestEnded(nowMs: Int) {
         quietAtMs.max(nowMs + Self.afterRequestMs, ordering: .relaxed)

@@ -1,0 +1,24 @@
+#!/usr/bin/env bash
+# Brings back tables of many kinds after DROP DATABASE, on a node with unusual server options.
+# shellcheck disable=SC2119
+# shellcheck source=Tests/Backup/support.sh
+source "$(dirname "$0")/support.sh"
+
+(umask 077 && echo '{"database": {"options": {"lower_case_table_names": "1", "collation_server": "latin1_german1_ci", "skip_host_cache": "ON"}}}' >node.json)
+ddbnode --config node.json --role master --listen "$node" --data "$work/node1" --no-console >node1.log 2>&1 &
+pids[1]=$!
+eventually 60 has_base
+new <<'SQL'
+CREATE DATABASE Shop; USE shop;
+CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s), name VARCHAR(9)); INSERT INTO numbered (name) VALUES ('größer');
+CREATE TABLE derived (id INT PRIMARY KEY, hidden INT INVISIBLE DEFAULT 7, twice INT AS (2 * id) STORED, body TEXT, p POINT, FULLTEXT (body), CHECK (id > 0));
+INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
+CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
+INSERT INTO parted VALUES (1, 1.2345678, 5), (2, 0, 0); UPDATE parted SET b = 1 WHERE id = 2;
+SQL
+contents='SELECT * FROM numbered; SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'
+before=$(new shop -e "$contents")
+new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
+gtid=$(ddbnode log search "$node" --table SHOP.Numbered --kind drop | awk '/drop/ { print $2 }')
+for table in Numbered derived parted; do ddbnode restore-table "$node" Shop.$table --before-gtid "$gtid" --as shop.$table; done
+[ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ"
