@@ -23,6 +23,13 @@ base=$(status_of 1 applied)
 timed "restore by hand" restore_by_hand
 timed "restore" ddbnode restore "${repository[@]}" --data first
 rm -r first
+ddbnode restore "${repository[@]}" --data first >/dev/null 2>&1 &
+pids[restore]=$!
+while sample=$(peak "${pids[restore]}" 2>/dev/null) && [ -n "$sample" ]; do restoring=$sample; sleep 0.1; done
+wait "${pids[restore]}"
+unset 'pids[restore]'
+say "peak memory: $(peak "${pids[1]}") for the node, and $restoring for ddbnode restore"
+rm -r first
 writers=()
 for index in {0..15}; do
     seq $((index + 1)) 16 "$transactions" | sed 's/.*/INSERT INTO d.t VALUES (&);/' | stored 1 &
@@ -31,7 +38,6 @@ done
 wait "${writers[@]}"
 eventually 60 is_archived 1
 timed "restore with $transactions transactions" ddbnode restore "${repository[@]}" --data second
-say "the node's peak memory: $(awk '/^VmHWM/ { printf "%d MiB", $2 / 1024 }' "/proc/${pids[1]}/status")"
 mariadbd --no-defaults --user="$(id -un)" --datadir="$work/hand/mariadb" --socket="$work/plain.sock" --skip-networking --innodb-flush-log-at-trx-commit=0 \
     >plain.log 2>&1 &
 pids[plain]=$!

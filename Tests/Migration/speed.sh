@@ -8,7 +8,6 @@ source_options=(--max-binlog-size=1G)
 create_source
 start_cluster
 rows=0
-peak() { awk '/^VmHWM/ { printf "%d MiB", $2 / 1024 }' "/proc/$1/status"; }
 for table in 1 2 3 4; do old shop -e "CREATE TABLE bulk$table (id INT PRIMARY KEY, k INT, body VARCHAR(1000), KEY (k))"; done
 for size in $((megabytes / 10)) "$megabytes"; do
     if [ $rows -gt 0 ]; then ddbnode import abort "$node" --yes >/dev/null; await_position 2; await_position 3; fi

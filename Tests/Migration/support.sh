@@ -22,6 +22,7 @@ old() { mariadb --no-defaults --socket "$work/old.sock" --default-character-set=
 new() { mariadb --no-defaults -h 127.0.0.1 -P $((port + 100)) --default-character-set=utf8mb4 -N "$@"; }
 # usage: stored NUMBER ARGUMENT...   Reads a node's database directly.
 stored() { mariadb --no-defaults --socket "$work/node$1/mariadb.sock" --default-character-set=utf8mb4 -uroot -N "${@:2}"; }
+peak() { awk '/^VmHWM/ { printf "%d MiB", $2 / 1024 }' "/proc/$1/status"; }
 stop() { end_process "$1" "${pids[$2]}" 2>/dev/null || true; unset "pids[$2]"; }
 
 start_source() {

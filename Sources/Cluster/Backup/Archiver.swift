@@ -32,8 +32,8 @@ import ReplicationLog
     private var reader: CommittedLogReader?
     private var buffer: [UInt8] = []
     private var isWriting: Bool = false
-    /// A position that was the last committed one at a time. The archive is complete up to that time once it has the position.
-    private var checkpoint: (position: Position, time: Moment)?
+    /// The position up to which the binlog is being read. If it was the last committed one at a time, the archive will be complete up to then.
+    private var goal: (position: Position, time: Moment?)?
     private(set) var history: History
 
     init(_ context: NodeContext, _ history: History, hasQuorum: @escaping @LoopActor () -> Bool, ended: @escaping @LoopActor (Ending) -> Void) {
@@ -71,38 +71,44 @@ import ReplicationLog
         }
     }
 
+    /// The reader pauses between intervals, because reading each transaction at its commit costs several wake-ups.
     private func followBinlog() {
         var started: CommittedLogReader?
-        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) { [self] _, event, _ in
+        started = context.replicationLog.committedTransactions(after: history.end, readerID: Self.readerID) { [self] gtid, event, isLast in
             buffer += event
-            if buffer.count >= Self.bufferBytesMax { flush() }
-            return buffer.count < Self.bufferBytesMax
+            guard buffer.count >= Self.bufferBytesMax || isLast && Position(gtid) >= goal?.position ?? .start else { return true }
+            flushIfDue()
+            return false
         } failed: { [self] reason in
             end(started?.isPositionGone == true ? .gap : .failed(reason))
         }
         reader = started
-        scheduleFlush()
+        scheduleInterval()
     }
 
-    private func scheduleFlush() {
+    private func scheduleInterval() {
         context.loop.after(milliseconds: Self.flushIntervalMs) { [self] in
             guard ended != nil else { return }
-            flush()
-            scheduleFlush()
+            // The current second can still get commits.
+            goal = goal ?? (context.appliedPosition.value, hasQuorum() ? Moment(seconds: Moment.now.seconds - 1) : nil)
+            advance()
+            scheduleInterval()
         }
     }
 
-    private func flush() {
+    private func advance() {
+        flushIfDue()
+        if buffer.count < Self.bufferBytesMax { reader?.resume() }
+    }
+
+    private func flushIfDue() {
         guard !isWriting, let reader else { return }
-        // The current second can still get commits.
-        let now = hasQuorum() ? (position: context.appliedPosition.value, time: Moment(seconds: Moment.now.seconds - 1)) : nil
-        let time = [now, checkpoint].compactMap(\.self).first { $0.position <= reader.position }?.time
-        if time != nil || checkpoint == nil { checkpoint = now }
+        let reached = goal.map { $0.position <= reader.position } == true ? goal.take() : nil
+        guard reached != nil || buffer.count >= Self.bufferBytesMax else { return }
         let events = buffer
         buffer = []
-        write(currentAt: time) { [self] in
-            if buffer.count >= Self.bufferBytesMax { flush() }
-            self.reader?.resume()
+        write(currentAt: reached?.time) { [self] in
+            if goal != nil { advance() }
         } _: { writer throws(OperationFailure) in
             try writer.append(events)
         }
