@@ -36,7 +36,7 @@ TEXT
 
 pure='AdministrationTests|BackupTests|ImportTests|CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|SessionMachineTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
 database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|StorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionRuntimeTests|LocalDatabaseTests'
-long='AdminCommands|Aftermaths|Bootstrapping|BoundedFailover|Damages|Differential|Encryption|ExistingData|ExternalDatabasesFilled|HostileDrivers|Leaks|Limits|Manual|Operators|OutcomesOfFaults|Plugins|Rebuilds|Rights|ServerSettings|SlowLinks|Snapshots|SnapshotsOfSlaves|Strangers|Successions|UnfitMasters|Verifying|Watches|Web|Witness'
+long='Absences|AdminCommands|Aftermaths|Bootstrapping|BoundedFailover|Damages|Differential|Encryption|ExistingData|ExternalDatabasesFilled|HostileDrivers|Leaks|Limits|Manual|Operators|OutcomesOfFaults|Plugins|Rebuilds|Repetition|Rights|ServerSettings|SlowLinks|Snapshots|SnapshotsOfSlaves|Strangers|Successions|Troubles|UnfitMasters|Verifying|Watches|Web|Witness'
 
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
 lint_scripts() {
@@ -216,10 +216,12 @@ tiers=${tiers:-$default}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
 # The longest first.
 parts=()
-if wants cluster; then parts+=("$server"cluster-{1,2,3}); fi
 if wants long; then parts+=(long-{1,2,3}); fi
+if wants cluster; then parts+=("$server"cluster-{2,1}); fi
 if wants database; then parts+=("$server"database); fi
-for name in faults pure upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
+if wants pure; then parts+=(pure); fi
+if wants cluster; then parts+=("$server"cluster-3); fi
+for name in faults upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
 if wants 11.8; then parts+=(11.8-cluster-{1,2,3} 11.8-database); fi
 if wants release; then parts+=(release-{1,2,3}); fi
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.

@@ -1,7 +1,7 @@
 package import BlockingClient
 package import ClusterModel
 
-/// One sequence of transactions without a gap, and its base backups. A restore, a gap or lost writes begin a new one.
+/// One sequence of transactions without a gap, and its base backups. A restore, a gap or a forced promotion begins a new one.
 package struct History: Sendable {
     package struct Base: Sendable {
         package let name: String
