@@ -12,6 +12,8 @@ usage: scripts/backup.sh [part ...]
   faults, faults-s3   kills of nodes, a stalled store and the loss of all nodes under load, then restores to random GTIDs
   damage              stock tools, damaged objects, retention, drills, a broken chain and another cluster's repository
   tables              restore-table for many kinds of tables, under unusual server options
+  manual-11.8, tables-11.8
+                      the same on MariaDB 11.8; both need root
   survivors           XA, a wrong key, an interrupted drill, and old nodes that meet a restored cluster
   disks               a full disk under the repository and under a restore; needs root
   listing             a listing of several pages in MinIO
@@ -22,7 +24,7 @@ instead of building one.
 TEXT
 }
 
-all=(manual damage faults tables survivors disks manual-s3 faults-s3 listing)
+all=(manual damage faults tables survivors disks manual-s3 faults-s3 listing manual-11.8 tables-11.8)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} speed " == *" $part "* ]] || { printf 'backup.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

@@ -1,5 +1,7 @@
 # shellcheck shell=bash disable=SC2034,SC2119
 # Shared by the backup tests; sourced, not run. With the argument s3, the repository is in MinIO, which micromamba installs from conda-forge.
+# With the argument 11.8, the test runs in a Debian 13 root.
+if [ "${1:-}" = 11.8 ]; then exec "$(dirname "${BASH_SOURCE[0]}")/../../scripts/debian13.sh" bash "$0"; fi
 # shellcheck source=Tests/Migration/support.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../Migration/support.sh"
 
