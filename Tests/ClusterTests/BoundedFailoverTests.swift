@@ -108,7 +108,7 @@ extension WholeClusters {
                 try slowDown(cluster.slave(1))
                 // The other slave may fall behind for a moment on a busy machine.
                 let elapsed = try timed { try write(500) }
-                #expect(.milliseconds(try #require(master.metric("writes_throttled_milliseconds_total"))) < elapsed / 2)
+                #expect(.seconds(try #require(master.metric("writes_throttled_seconds_total"))) < elapsed / 2)
                 #expect(try cluster.slave(1).status("applied") != master.status("applied"))
 
                 try slowDown(cluster.slave(2))

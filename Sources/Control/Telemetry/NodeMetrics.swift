@@ -102,7 +102,7 @@ package struct NodeMetrics: Sendable {
         out.writeGauge("failures_tolerated", "On the master: how many more nodes may fail without writes stopping.", nodeReport.failuresTolerated)
         out.writeGauge("failover_estimate", "On the master: how long a failover would take now.", milliseconds: nodeReport.failoverEstimateMs)
         out.writeGauge("write_quota", "On the master: the commits per second that flow control allows, or 0 for no limit.", nodeReport.writeQuota)
-        out.writeCounters("writes_throttled_milliseconds", "The time for which flow control has limited writes.", [("", nodeCounters.throttledMs)])
+        out.writeCounter("writes_throttled", "The time for which flow control has limited writes.", milliseconds: nodeCounters.throttledMs)
         out.writeCounters(
             "blocking_readers_ended", "Readers that were ended because they blocked replication.", [("", nodeCounters.endedReaderCount)])
         out.writeCounters(

@@ -30,6 +30,10 @@ package struct PrometheusWriter {
         writeMetricFamily(name + "_total", "counter", help, values.map { ($0.labels, "\($0.value)") })
     }
 
+    package mutating func writeCounter(_ name: String, _ help: String, milliseconds: Int) {
+        writeMetricFamily(name + "_seconds_total", "counter", help, [("", milliseconds.dividedBy1000Text)])
+    }
+
     package mutating func writeHistograms(_ name: String, _ help: String, _ values: [(labels: String, value: LatencyHistogram)]) {
         writeMetricFamily(name + "_seconds", "histogram", help, [])
         for (labels, durations) in values {
