@@ -79,7 +79,9 @@ package struct AdminGateway {
             done(ReplyError(.adminRefused, "an account may not create join tokens: \(advice)"))
         // An import creates accounts with any privileges, and a restored table can have any table's rows.
         case .importing(.start, _), .relayed(_, .importing(.start, _)), .backup(.restoreTable, _), .relayed(_, .backup(.restoreTable, _)):
-            Privilege.importAccounts.check(client, done: done)
+            Privilege.operateCluster.check(client) { refusal in
+                if let refusal { done(refusal) } else { Privilege.importAccounts.check(client, done: done) }
+            }
         case .history, .inspect, .createToken, .listTokens, .revokeToken, .importing, .backup, .relayed:
             Privilege.operateCluster.check(client, done: done)
         case .verify(let scope): Privilege.read(scope).check(client, done: done)
