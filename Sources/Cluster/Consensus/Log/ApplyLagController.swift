@@ -25,6 +25,7 @@ package struct ApplyLagController: Sendable {
     /// The lowest rate of a slave that does not count as stalled.
     package static let commitsPerSecondMin: Double = 2
     private static let stalledAfterMs: Int = 500
+    private static let firstProgressMs: Int = 200
     private static let averagingMs: Double = 400
     private static let factorMin: Double = 0.3
     /// The quota ends after the backlog has been small for this time.
@@ -75,8 +76,8 @@ package struct ApplyLagController: Sendable {
     }
 
     private mutating func nextQuota(limitMs: Double, nowMs: Int) -> Quota? {
-        let working = slaves.filter { nowMs - $0.value.movedAtMs < Self.stalledAfterMs }.keys.sorted()
-        // A slave whose speed is not known yet may be the best one.
+        // A slave whose speed is not known yet may be the best one, but only briefly, because the others fall behind meanwhile.
+        let working = slaves.filter { nowMs - $1.movedAtMs < ($1.perSecond > 0 ? Self.stalledAfterMs : Self.firstProgressMs) }.keys.sorted()
         guard let (id, lagMs) = working.map({ ($0, backlogMs(of: $0) ?? 0) }).min(by: { $0.1 < $1.1 }), let best = slaves[id] else { return nil }
         // At the start of a burst, a slave's speed is underestimated. Its backlog counts only if a part of it is old.
         let isLagging = lagMs >= limitMs / 4 && best.applied < recentCommits[0].sequence && Double(nowMs - recentCommits[0].atMs) >= limitMs / 8
