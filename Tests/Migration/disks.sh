@@ -18,7 +18,7 @@ pids[start]=$!
 eventually 60 sh -c "ddbnode import status $node | grep bulk"
 fill_disk node1
 eventually 60 reports 'disk\|space'
-await_writes
+await_writes 100
 rm node1/filling
 # MariaDB waits for space in some writes, and fails in others.
 if ! wait "${pids[start]}"; then
