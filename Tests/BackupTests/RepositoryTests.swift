@@ -59,6 +59,16 @@ struct RepositoryTests {
         #expect(kept == [20, 30, 40])
     }
 
+    @Test func `a base backup from a wrong clock neither hides a later one nor expires an earlier one`() throws {
+        let history = try History(creating: "h", in: open(key: nil), after: .start)
+        for (sequence, time) in [(10, 200), (20, 9000), (30, 5), (40, 400)] {
+            try history.repository.write("h/base/\(padded(time, 4))/manifest", fields: ["position": "0-1-\(sequence)", "time": "\(time)"])
+        }
+        try history.expire(before: Moment(seconds: 100))
+        #expect(try history.bases().map(\.position.sequence) == [10, 20, 30, 40])
+        #expect(try RestorePlan(history.repository, target: .latest).base.position.sequence == 40)
+    }
+
     /// Source: the examples of https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html
     @Test func `signatures are those that AWS publishes`() {
         let signer = RequestSigner(accessKeyID: "AKIAIOSFODNN7EXAMPLE", secretKey: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY", region: "us-east-1")

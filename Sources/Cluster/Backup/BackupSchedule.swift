@@ -14,8 +14,9 @@ struct BackupSchedule: Sendable {
 
     /// Nothing can be restored without a base backup, so the first is taken even without a schedule.
     func isBaseDue(_ settings: BackupSettings, at now: Moment) -> Bool {
-        guard now.seconds >= baseRetry.at else { return false }
-        return lastBase.map { last in Self.seconds(settings.schedule).map { now.seconds - last.seconds >= $0 } ?? false } ?? true
+        // A time far in the future comes from a wrong clock, and must not postpone backups.
+        guard now.seconds >= baseRetry.at || baseRetry.at - now.seconds > Self.retrySecondsMax else { return false }
+        return lastBase.map { last in Self.seconds(settings.schedule).map { abs(now.seconds - last.seconds) >= $0 } ?? false } ?? true
     }
 
     /// The first drill follows the first base backup after a tenth of the interval.

@@ -172,8 +172,8 @@ package import Telemetry
     private func review() {
         guard let history = archiver?.history else { return }
         let cutoff = BackupSettings.milliseconds(in: settings.keep).map { Moment(seconds: Moment.now.seconds - $0 / 1000) }
-        // A running restore may be reading the oldest objects.
-        let (mayExpire, access) = (!isDrilling && !jobs.hasRunningJob, BackupAccess(context))
+        // A running restore may be reading the oldest objects, and a running base backup has no manifest yet.
+        let (mayExpire, access) = (!isDrilling && !jobs.hasRunningJob && base == nil, BackupAccess(context))
         ask { () throws(OperationFailure) -> ([Moment], Moment?)? in
             // Opening the repository again reads its header, which every restore needs.
             guard try history.isStored() else { return nil }

@@ -95,7 +95,7 @@ package final class RestoredDatabase {
         RestoredDatabase, Int
     ) {
         let restored = try RestoredDatabase(plan, work: work, progress: progress)
-        let (count, earlier) = (try restored.checkTables(), try plan.history.bases(strictly: true).filter { $0.name < plan.base.name })
+        let (count, earlier) = (try restored.checkTables(), try plan.history.bases(strictly: true).filter { $0.name != plan.base.name })
         progress("reading the earlier backups")
         for base in earlier { for index in 0..<base.partCount { _ = try plan.history.readPart(index, of: base) } }
         if let oldest = earlier.first, oldest.position < plan.base.position {

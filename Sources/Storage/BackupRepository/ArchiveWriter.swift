@@ -53,8 +53,8 @@ package final class ArchiveWriter {
     /// - Parameter currentAt: a time at which the cluster had committed nothing beyond the appended events, if one is known.
     package func flush(currentAt time: Moment?) throws(OperationFailure) {
         try storeCompleteTransactions()
-        if let time { history.advance(to: history.end, at: max(time, history.endTime)) }
-        guard Moment.now.seconds - stateWritten.seconds >= Self.stateInterval else { return }
+        if let time { history.advance(to: history.end, at: time) }
+        guard abs(Moment.now.seconds - stateWritten.seconds) >= Self.stateInterval else { return }
         try history.writeState()
         stateWritten = .now
     }

@@ -92,7 +92,8 @@ package struct History: Sendable {
 
     // MARK: Base backups and drills
 
-    /// Returns the complete base backups, oldest first. One with a damaged manifest is skipped, unless the listing is strict.
+    /// Returns the complete base backups in the order of the log, which a wrong clock cannot change.
+    /// One with a damaged manifest is skipped, unless the listing is strict.
     package func bases(strictly: Bool = false) throws(OperationFailure) -> [Base] {
         try repository.list("\(id)/base").map { name throws(OperationFailure) -> Base? in
             let found: [String: String]?
@@ -106,7 +107,7 @@ package struct History: Sendable {
                 name: name, position: Position(GTID(fields["position"] ?? "")), time: Moment(seconds: number("time")), partCount: number("parts"),
                 bytes: number("bytes"), storedBytes: number("stored"), digest: fields["digest"] ?? "",
                 serverOptions: fields.filter { $0.key.hasPrefix("--") }.sorted(by: <).map { "\($0)=\($1)" })
-        }.compactMap(\.self)
+        }.compactMap(\.self).sorted { $0.position.sequence < $1.position.sequence }
     }
 
     func partName(_ index: Int, ofBase name: String) -> String { "\(id)/base/\(name)/\(padded(index, 8)).zst" }
@@ -140,9 +141,11 @@ package struct History: Sendable {
     /// Deletes what no moment from `cutoff` on needs. The newest base backup before that moment stays.
     package func expire(before cutoff: Moment) throws(OperationFailure) {
         let all = try bases()
-        guard let oldest = all.last(where: { $0.time <= cutoff }) ?? all.first, let newest = all.last else { return }
-        let kept = all.filter { $0.name >= oldest.name }
-        for name in try repository.list("\(id)/base") where name < newest.name && !kept.contains(where: { $0.name == name }) { try removeBase(name) }
+        guard let newest = all.last else { return }
+        let kept = all.dropFirst(max(0, all.prefix { $0.time <= cutoff }.count - 1))
+        // A directory without a manifest is an interrupted backup, unless it is newer than every complete one.
+        let unwanted = try repository.list("\(id)/base").filter { name in name < newest.name || all.contains { $0.name == name } }
+        for name in unwanted where !kept.contains(where: { $0.name == name }) { try removeBase(name) }
         let needed = kept.map(\.position.sequence).min() ?? 0
         for directory in try repository.list("\(id)/log") where UInt64(directory) ?? .max <= needed / Self.sequencesPerDirectory {
             for segment in try segments(in: directory) where segment.last.sequence <= needed {
