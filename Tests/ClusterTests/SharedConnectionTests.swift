@@ -35,14 +35,30 @@ extension WholeClusters {
         }
 
         @Test func `what a function sets is the session's own, and gone with it`() throws {
-            try run { node in
+            try run(connections: 2) { node in
                 let a = try node.connect()
-                try a.ok("SELECT d.sets()")
-                #expect(try a.value("SELECT @x") == "5")
-                try a.ok(".reset")
-                #expect(try node.connect().rows("SELECT @x") == ["NULL"])
-                try a.ok("SELECT d.hides()")
-                #expect(try node.connect().rows("SELECT @y") == ["NULL"])
+                try a.ok("CREATE PROCEDURE d.outputs(OUT v INT) SET v = 7")
+                try a.ok("CREATE FUNCTION d.passes() RETURNS INT BEGIN CALL d.outputs(@z); RETURN 1; END")
+                try a.ok("CREATE FUNCTION d.nests() RETURNS INT RETURN d.hides()")
+                try a.ok("CREATE FUNCTION d.counts() RETURNS INT RETURN @`n` := 8")
+                try a.ok("CREATE FUNCTION d.reads_only() RETURNS INT RETURN @x IS NULL AND @@autocommit = 1 AND 'a@b' = '%@%'")
+                let cases = [("sets", "@x", "5"), ("hides", "@y", "6"), ("passes", "@z", "7"), ("nests", "@y", "6"), ("counts", "@n", "8")]
+                for database in [nil, "d"] {
+                    for (function, variable, value) in cases {
+                        if let database { try a.ok("USE \(database)") }
+                        try a.ok("SELECT d.\(function)()")
+                        let other = try node.connect()
+                        try other.ok("BEGIN")
+                        #expect(try other.value("SELECT \(variable)") == nil, "\(function)")
+                        try other.ok("COMMIT")
+                        #expect(try other.rows(".status").contains("pool.in_use|1"), "\(function)")
+                        #expect(try a.value("SELECT \(variable)") == value, "\(function)")
+                        try a.ok(".reset")
+                        #expect(try a.value("SELECT \(variable)") == nil, "\(function)")
+                    }
+                }
+                try a.ok("SELECT d.reads_only()")
+                #expect(try a.rows(".status").contains("pool.in_use|0"))
             }
         }
 

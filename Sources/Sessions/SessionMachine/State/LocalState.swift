@@ -110,6 +110,8 @@ package struct LocalState {
         if !connection.resources.mayHaveTemporaryTables { connection.pins.remove(.temporaryTables) }
     }
 
+    package mutating func functionAssignedVariables() { connection.pins.insert(.assignedVariables) }
+
     /// Removes the pin that `recordExecution` added for a routine.
     package mutating func routineLeftNoState() { connection.pins.remove(.assignedVariables) }
 

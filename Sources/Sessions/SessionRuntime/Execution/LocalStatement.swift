@@ -21,6 +21,8 @@ struct LocalStatement {
     var unpinSQL: String?
     /// Whether it is a CALL of a routine that can leave no state without the server reporting it.
     var leavesNoState = false
+    /// Whether it calls a stored function that may assign a user variable.
+    var assignsThroughFunction = false
 
     init(_ statement: Statement, replies: any ReplySink, done: @escaping (ExecutionOutcome) -> Void) {
         (self.statement, self.replies, self.onOutcome) = (statement, replies, done)

@@ -27,7 +27,9 @@ struct StatementRunner {
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
         guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty
         else {
-            return statement.classification.sessionFacts.contains(.callsRoutine) ? call(statement, lease) : substituteAndExecute(statement, lease)
+            let facts = statement.classification.sessionFacts
+            if facts.contains(.callsRoutine) { return call(statement, lease) }
+            return facts.contains(.callsFunction) ? callFunctions(statement, lease) : substituteAndExecute(statement, lease)
         }
         let preflight = DDLPreflight(environment: environment, lease: lease, pins: scope.localPins)
         var named = statement
@@ -46,8 +48,7 @@ struct StatementRunner {
 
     /// A former master may have replicated the statement's changes to a non-transactional table, although it never committed.
     private func checkRepetition(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        let generation = environment.sharedState.schemaGeneration + environment.conditions.roleChangeCount
-        environment.nonTransactionalObjects.names(generation: generation) { names in
+        environment.nonTransactionalObjects.names(generation: environment.schemaGeneration) { names in
             guard lease.isActive else { return }
             guard let names,
                 SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode)?.isDisjoint(with: names) == true,
@@ -68,11 +69,26 @@ struct StatementRunner {
             let identifiers = SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode),
             SQLText.firstWords(1, of: statement.statement.sql) == "CALL"
         else { return substituteAndExecute(statement, lease) }
-        environment.statefulRoutines.names(generation: environment.sharedState.schemaGeneration + environment.conditions.roleChangeCount) { names in
+        environment.statefulRoutines.names(generation: environment.schemaGeneration) { names in
             guard lease.isActive else { return }
             var statement = statement
             statement.leavesNoState = names?.isDisjoint(with: identifiers) ?? false
             lease.variablesBeforeCall = Self.clientVariables(of: lease.connection)
+            substituteAndExecute(statement, lease)
+        }
+    }
+
+    /// Finds out first whether a function assigns a user variable. The server does not report an assignment by `INTO`, and its report of any
+    /// other is ambiguous if the function is in another database than the session.
+    private func callFunctions(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        guard statement.statement.form.executesStatement, !scope.localPins.contains(.assignedVariables) else {
+            return substituteAndExecute(statement, lease)
+        }
+        environment.variableAssigningRoutines.names(generation: environment.schemaGeneration) { names in
+            guard lease.isActive else { return }
+            var statement = statement
+            let identifiers = names?.isEmpty == false ? SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode) : nil
+            statement.assignsThroughFunction = names.map { !$0.isDisjoint(with: identifiers ?? []) } ?? true
             substituteAndExecute(statement, lease)
         }
     }
@@ -421,10 +437,13 @@ struct StatementRunner {
         if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
         if classes.contains(.drop), statement.classification.droppedTablesRange == nil { environment.pool.databaseDropped() }
         scope.localState.recordExecution(statement.classification)
+        if statement.assignsThroughFunction { scope.localState.functionAssignedVariables() }
     }
 }
 
 extension SessionEnvironment {
+    /// A number that changes whenever the schema may have changed.
+    fileprivate var schemaGeneration: Int { sharedState.schemaGeneration + conditions.roleChangeCount }
     /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
     /// In any other case the read may have been killed on purpose.
     func mayRetryRead(_ kind: Classification, after error: DatabaseError) -> Bool {

@@ -64,6 +64,7 @@ package final class SessionEnvironment {
     let administratorConnection: ControlConnection
     let orphanedCommits: OrphanedCommits
     let statefulRoutines: StatefulRoutines
+    let variableAssigningRoutines: StatefulRoutines
     let nonTransactionalObjects: NonTransactionalObjects
     /// The loop time at which the current switchover began, if there is one.
     private(set) var switchoverBeganAtMs: Int?
@@ -88,7 +89,8 @@ package final class SessionEnvironment {
         pool.onPrivilegesChanged = { [weak sharedReadLanes] in sharedReadLanes?.retire() }
         administratorConnection = ControlConnection(loop)
         orphanedCommits = OrphanedCommits(pool)
-        statefulRoutines = StatefulRoutines(administratorConnection)
+        statefulRoutines = StatefulRoutines(administratorConnection, leaving: .any)
+        variableAssigningRoutines = StatefulRoutines(administratorConnection, leaving: .userVariable)
         nonTransactionalObjects = NonTransactionalObjects(administratorConnection)
         authenticator = Authenticator(
             nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
