@@ -14,7 +14,7 @@ usage: scripts/backup.sh [part ...]
   tables              restore-table for many kinds of tables, under unusual server options
   manual-11.8, tables-11.8
                       the same on MariaDB 11.8; both need root
-  survivors           XA, a wrong key, an interrupted drill, and old nodes that meet a restored cluster
+  survivors           XA, a wrong key, an interrupted drill, old nodes that meet a restored cluster, and a forced promotion
   disks               a full disk under the repository and under a restore; needs root
   listing             a listing of several pages in MinIO
   speed               a base backup and restore of 1,000 MB, and a replay of 500,000 transactions, beside MariaDB's tools

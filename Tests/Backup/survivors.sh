@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# XA transactions in the archive, a wrong key, an interrupted drill, and old nodes that meet a restored cluster.
+# XA transactions in the archive, a wrong key, an interrupted drill, old nodes that meet a restored cluster, and a forced promotion.
 # shellcheck disable=SC2119
 # shellcheck source=Tests/Backup/support.sh
 source "$(dirname "$0")/support.sh"
@@ -50,3 +50,20 @@ for side in '1 [1,3,5]' "$(master 2) [1,3,4,6]"; do
     ddbnode restore "${repository[@]}" --data "side$number" --history "$(status_of "$number" backup.history)" >/dev/null
     expect "${side#* }" restored "side$number" "$ids"
 done
+
+say "a forced promotion starts a new history, even if the node restarts before it reaches the repository"
+former=$(master 2)
+survivor=$((5 - former))
+history=$(status_of "$former" backup.history)
+for number in 1 "$former"; do stop KILL "$number"; done
+mv "$DDBNODE_BACKUP_REPOSITORY" away
+touch "$DDBNODE_BACKUP_REPOSITORY"
+eventually 60 ddbnode console "127.0.0.1:$((port + survivor - 1))" -e '.promote force'
+stop KILL "$survivor"
+rm "$DDBNODE_BACKUP_REPOSITORY"
+mv away "$DDBNODE_BACKUP_REPOSITORY"
+start_node "$survivor"
+is_master() { [ "$(status_of "$1" role)" = master ]; }
+eventually 60 is_master "$survivor"
+eventually 60 has_history "$survivor"
+[ "$(status_of "$survivor" backup.history)" != "$history" ] || fail "the promoted node continues the history of the nodes that it has excluded"

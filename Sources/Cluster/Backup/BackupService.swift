@@ -3,8 +3,10 @@ import BackupRepository
 import BlockingClient
 package import ClusterModel
 package import Consensus
+import DataDirectory
 import Dispatch
 package import EventLoop
+import Glibc
 import LocalDatabase
 import NodeConfig
 package import NodeCore
@@ -12,6 +14,7 @@ import NodeLogging
 import ReplicationLog
 import Restore
 import Synchronization
+package import SystemIO
 package import Telemetry
 
 @LoopActor package protocol BackupDelegate: AnyObject {
@@ -44,6 +47,7 @@ package import Telemetry
     private var broken: (history: String, reason: String)?
     private var error: String?
     private var isBusy: Bool = false, isDrilling: Bool = false, wasMaster: Bool = false
+    /// Whether the archive must start a new history. The file at `newHistoryMarker` records this until that history exists.
     private var wasPromotedByForce: Bool = false
     private var nextReviewMs: Int = 0
     /// The last time at which this node was archiving, or had no reason to.
@@ -53,18 +57,20 @@ package import Telemetry
         (self.context, self.delegate) = (context, delegate)
         guard isConfigured else { return }
         jobs.removeScratchFiles(BackupAccess(context))
+        wasPromotedByForce = access(newHistoryMarker, F_OK) == 0
         pin = context.replicationLog.retainLog { [unowned self] in archiver?.history.end ?? archived?.position ?? .start }
     }
 
     private var settings: BackupSettings { context.settings.backup }
     private var isConfigured: Bool { settings.repository != nil && !context.isWitness }
+    private var newHistoryMarker: String { context.directory.path + "/backup.new-history" }
     private var isMaster: Bool { delegate.backupDuty == .master || delegate.backupDuty == .pausedMaster }
 
     /// Call this once a second.
     package func tick() {
         guard isConfigured else { return }
         if isMaster != wasMaster {
-            if wasMaster { wasPromotedByForce = false }
+            if wasMaster { forgetForcedPromotion() }
             stopArchiving()
             (wasMaster, nextReviewMs, error, broken) = (isMaster, 0, nil, nil)
         }
@@ -86,7 +92,16 @@ package import Telemetry
     }
 
     /// The excluded nodes may still be archiving, with other transactions under the same numbers.
-    package func promotedByForce() { wasPromotedByForce = true }
+    package func prepareForcedPromotion() throws(SystemError) {
+        guard isConfigured else { return }
+        try TextFile.replace(newHistoryMarker, with: "")
+        wasPromotedByForce = true
+    }
+
+    private func forgetForcedPromotion() {
+        wasPromotedByForce = false
+        unlink(newHistoryMarker)
+    }
 
     private func audit(_ job: String, _ failure: OperationFailure?) {
         context.log.logAndAudit("a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
@@ -150,6 +165,7 @@ package import Telemetry
             guard history.end <= context.appliedPosition.value, delegate.logHistory?.contradicts(history.end) != true else {
                 return breakChain(history.id, "the cluster has lost transactions that are archived")
             }
+            forgetForcedPromotion()
             (schedule.firstBase, schedule.lastBase, schedule.lastDrill) = (bases.first, bases.last, drill)
             archiver = Archiver(context, history) { [unowned self] in
                 delegate.backupDuty == .master

@@ -93,11 +93,11 @@ import SystemIO
         let members = configuration.members.map { away.contains($0.id) ? $0.withKind(.learner) : $0 }
         let stamp = ConfigurationStamp(epoch: elections.epoch.next, version: configuration.stamp.version + 1)
         do throws(SystemError) {
+            if !isSafe { try node.backup.prepareForcedPromotion() }
             try node.members.store(context.membership.list.with(Configuration(stamp: stamp, members: members), isForced: !away.isEmpty))
         } catch {
             return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
         }
-        if !isSafe { node.backup.promotedByForce() }
         let (list, lost) = (away.map { "\($0)" }.joined(separator: ","), isSafe ? "nothing" : "what was acknowledged beyond it, if anything")
         context.log.logAndAudit("made master by an operator without the others", ["without": list, "keeps": logEndText, "lost": lost], as: .warning)
         absentVoters = AdminResult.AbsentVoters(away, logEnd: logEnd, mayHaveLostWrites: !isSafe)
