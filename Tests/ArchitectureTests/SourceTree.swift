@@ -11,9 +11,8 @@ struct SourceFile {
     var lines: [Substring] { text.split(separator: "\n", omittingEmptySubsequences: false) }
 
     var imports: [String] {
-        lines.compactMap { line in
-            line.contains("import ") ? line.wholeMatch(of: /(?:@\w+ |package |public )*import (\w+)/).map { String($0.1) } : nil
-        }
+        let pattern = /(?:@\w+ |package |public )*import (\w+)/
+        return lines.compactMap { line in line.contains("import ") ? line.wholeMatch(of: pattern).map { String($0.1) } : nil }
     }
 
     /// A top-level type or extension. `swift format` puts its first and its last line at the left margin.
@@ -25,10 +24,11 @@ struct SourceFile {
 
     var declarations: [Declaration] {
         let lines = lines
+        // A literal is compiled wherever it is evaluated, so it stays outside the loop.
+        let pattern = /(?:@\w+ |package |fileprivate |private |final |indirect )*(class|struct|enum|protocol|actor|extension) (\[?\w+)/
         return lines.indices.compactMap { first in
             guard let initial = lines[first].first, initial.isLetter || initial == "@",
-                let match = lines[first].prefixMatch(
-                    of: /(?:@\w+ |package |fileprivate |private |final |indirect )*(class|struct|enum|protocol|actor|extension) (\[?\w+)/)
+                let match = lines[first].prefixMatch(of: pattern)
             else { return nil }
             let last = lines[first].hasSuffix("}") ? first : lines[first...].firstIndex(of: "}") ?? first
             return Declaration(keyword: match.1, name: String(match.2), lines: lines[first...last])
