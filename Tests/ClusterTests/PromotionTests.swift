@@ -33,6 +33,23 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a switchover whose first round of votes fails still ends with a master`() throws {
+            try Cluster.run(slaves: 1, ["failover": #"{"mode": "manual", "clientWaitMs": 1000}"#]) { cluster in
+                try waitUntil("both vote") { try cluster.master.status("members") == "1=voter 2=voter" }
+                try cluster.master.connect().ok("CREATE DATABASE d")
+                try cluster.master.connect().ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
+                try cluster.waitForSlaves()
+                // A node that cannot store its new epoch does not ask for votes, but it has left its master.
+                let obstacle = cluster.slave(1).data + "/node.state.new"
+                #expect(mkdir(obstacle, 0o700) == 0)
+                #expect(try cluster.master.connect().refused("NOT-READY", ".switchover 2").contains("node 2 was not elected"))
+                #expect(rmdir(obstacle) == 0)
+                try waitUntil("a node accepts a write in a later epoch") {
+                    cluster.nodes.contains { $0.standing?.epoch ?? 0 > 1 && (try? $0.connect().ok("INSERT IGNORE INTO d.t VALUES (1)")) != nil }
+                }
+            }
+        }
+
         @Test func `of two nodes one is made master by force, and the other comes back to it`() throws {
             try Cluster.run(slaves: 1, ["failover": #"{"mode": "automatic", "clientWaitMs": 1000}"#]) { cluster in
                 let (old, new) = (cluster.master, cluster.slave(1))

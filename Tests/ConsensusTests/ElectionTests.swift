@@ -286,6 +286,24 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
             one.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: one.standing)
                 == [.follow(leader: nil, epoch(1)), .persist(HardState(epoch: epoch(2), votedFor: node(1)))] + requests(.handOver, 2))
     }
+
+    @Test func `a transfer is unfinished on both sides until there is a leader, or for a minute`() {
+        var target = Voter()
+        _ = target.election.recordLeaderContact(node(2), epoch: epoch(1), nowMs: 100)
+        _ = target.election.receiveTimeoutNow(epoch(1), from: node(2), nowMs: 100, standing: target.standing)
+        #expect(target.tick(99 + timeoutMs) == [], "the vote may take as long as any request")
+        #expect(target.election.isTransferUnfinished(nowMs: 60_099) && !target.election.isTransferUnfinished(nowMs: 60_100))
+        _ = target.answered(by: 2, granted(2))
+        #expect(!target.election.isTransferUnfinished(nowMs: 2000))
+
+        var former = Voter()
+        _ = former.win()
+        _ = former.election.transferLeadership(to: node(2), nowMs: 2000)
+        _ = former.asked(.handOver, in: 3, logEnd: (1, 9), nowMs: 2010)
+        #expect(!former.election.isLeader && former.election.isTransferUnfinished(nowMs: 2010))
+        _ = former.election.recordLeaderContact(node(3), epoch: epoch(3), nowMs: 2020)
+        #expect(!former.election.isTransferUnfinished(nowMs: 2020))
+    }
 }
 
 @Suite struct LeaderTests {
@@ -336,7 +354,7 @@ private func requests(_ kind: VoteRequest.Kind, _ asked: UInt64, to others: [UIn
         var one = Voter()
         _ = one.win()
         #expect(one.asked(in: 3, nowMs: 2010) == [reply(3, 2, false)])
-        #expect(one.election.transferLeadership(to: node(2)) == [.send(.timeoutNow(epoch(2)), to: node(2))])
+        #expect(one.election.transferLeadership(to: node(2), nowMs: 2000) == [.send(.timeoutNow(epoch(2)), to: node(2))])
         let actions = one.asked(.handOver, in: 3, nowMs: 2010)
         #expect(actions.first == .stopLeading(epoch(2), .newerEpoch(epoch(3))))
         #expect(actions.last == reply(3, 3, true))

@@ -117,7 +117,12 @@ package import Telemetry
     /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see `ElectionRequest.announceHandover`.
     package func handOver(to id: NodeID, waitedMs: Int, trouble: String?) {
         sendRequest(id, .announceHandover(waitedMs: UInt32(clamping: waitedMs), trouble: trouble)) { _ in }
-        perform(election.transferLeadership(to: id))
+        perform(election.transferLeadership(to: id, nowMs: EventLoop.nowMs()))
+    }
+
+    /// Whether this node should campaign to complete a leadership transfer. See `Election.isTransferUnfinished`.
+    package var isTransferUnfinished: Bool {
+        election.isTransferUnfinished(nowMs: EventLoop.nowMs()) && context.electionRules.isElectionSafe(context.membership.configuration)
     }
 
     /// Starts a campaign at an operator's request. Returns false if this node cannot campaign.

@@ -43,7 +43,7 @@ extension SimulatedNode {
 
     func successorAcknowledged(_ follower: NodeID) {
         guard let leading, leading.successor == follower, leading.quorum.position(of: follower) == log.end else { return }
-        perform(election.transferLeadership(to: follower))
+        perform(election.transferLeadership(to: follower, nowMs: nowMs))
     }
 
     /// The switch came to nothing: it goes on.

@@ -94,7 +94,9 @@ final class SimulatedNode {
     var elects: Bool { cluster.rules.allowsElections(configuration) }
 
     /// Nil while its part is not known.
-    var standing: VoterState? { standing(isAsked: nowMs < promotedUntilMs) }
+    var standing: VoterState? {
+        standing(isAsked: nowMs < promotedUntilMs || election.isTransferUnfinished(nowMs: nowMs) && cluster.rules.isElectionSafe(configuration))
+    }
 
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
     func standing(isAsked: Bool) -> VoterState? {

@@ -67,7 +67,13 @@ extension Election {
         lastLeaderContactMs = nil
         // The first retries are quick, because a voter may notice a silent leader a moment later. They slow down for voters with slow disks.
         if kind == .preVote { campaignCount += 1 }
-        let retryMs = kind == .preVote ? (electionTimeoutMs / 8) << min(campaignCount - 1, 2) : electionTimeoutMs / (campaignCount == 1 ? 8 : 2)
+        let retryMs =
+            switch kind {
+            case .preVote: (electionTimeoutMs / 8) << min(campaignCount - 1, 2)
+            case .vote: electionTimeoutMs / (campaignCount == 1 ? 8 : 2)
+            // No other node campaigns, and the former leader must step down before it can answer.
+            case .handOver: electionTimeoutMs
+            }
         electionDeadlineMs = nowMs + random.number(in: retryMs..<2 * retryMs)
         let round = VotingRound(configuration: standing.configuration, votes: [ownID])
         if kind == .preVote {
@@ -85,7 +91,7 @@ extension Election {
 
     mutating func becomeLeader(nowMs: Int) -> [Action] {
         stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs))
-        (hasDeferredCampaign, campaignCount) = (false, 0)
+        (hasDeferredCampaign, campaignCount, transferBeganMs) = (false, 0, nil)
         return [.lead(epoch)]
     }
 

@@ -21,6 +21,9 @@ package struct Election: Sendable {
         case stopLeading(Epoch, StepDownReason)
     }
 
+    /// This is long enough for a former master's database to restart, which it must do before the node can vote again.
+    private static let transferMsMax = 60_000
+
     /// A round of voting in progress.
     struct VotingRound: Equatable, Sendable {
         let configuration: Configuration
@@ -48,6 +51,8 @@ package struct Election: Sendable {
     var hasDeferredCampaign = false
     /// The number of pre-votes that this node has begun since the last contact from a leader.
     var campaignCount = 0
+    /// When this node last offered or accepted a leadership transfer. It is nil once the transfer has produced a leader.
+    var transferBeganMs: Int?
     var random: SplitMix64
 
     /// - Parameters:
@@ -114,7 +119,7 @@ package struct Election: Sendable {
         if leader != id { actions.append(.follow(leader: id, epoch)) }
         stage = .follower(leader: id)
         lastLeaderContactMs = nowMs
-        (hasDeferredCampaign, campaignCount) = (false, 0)
+        (hasDeferredCampaign, campaignCount, transferBeganMs) = (false, 0, nil)
         resetElectionTimer(nowMs)
         return actions
     }
@@ -146,9 +151,15 @@ package struct Election: Sendable {
     }
 
     /// This node remains the leader unless and until `target` is elected.
-    package func transferLeadership(to target: NodeID) -> [Action] {
-        isLeader && target != ownID ? [.send(.timeoutNow(epoch), to: target)] : []
+    package mutating func transferLeadership(to target: NodeID, nowMs: Int) -> [Action] {
+        guard isLeader, target != ownID else { return [] }
+        transferBeganMs = nowMs
+        return [.send(.timeoutNow(epoch), to: target)]
     }
+
+    /// Whether a recent leadership transfer to or from this node has not produced a leader yet. The node should then campaign even without
+    /// automatic failover, because a late vote or a longer log would otherwise leave the cluster without a leader.
+    package func isTransferUnfinished(nowMs: Int) -> Bool { transferBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false }
 
     /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster without elections.
     package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs, voters: [ownID])) }
@@ -167,6 +178,7 @@ package struct Election: Sendable {
     /// The leader asked this node to campaign immediately.
     package mutating func receiveTimeoutNow(_ epoch: Epoch, from: NodeID, nowMs: Int, standing: VoterState) -> [Action] {
         guard epoch == self.epoch, leader == from, from != ownID, standing.mayCampaign(ownID) else { return [] }
+        transferBeganMs = nowMs
         return campaign(.handOver, nowMs: nowMs, standing: standing)
     }
 }

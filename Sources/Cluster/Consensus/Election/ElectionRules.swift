@@ -17,7 +17,11 @@ package struct ElectionRules: Sendable {
 
     package func allowsElections(_ configuration: Configuration) -> Bool {
         // Two nodes cannot determine which of them is partitioned off.
-        guard isFailoverAutomatic, configuration.voters.count >= 3 else { return false }
+        isFailoverAutomatic && configuration.voters.count >= 3 && isElectionSafe(configuration)
+    }
+
+    /// Whether an elected node has every acknowledged write, or the operator accepts that it may not.
+    package func isElectionSafe(_ configuration: Configuration) -> Bool {
         // Every in-sync node stores each write, and the witness votes only for in-sync nodes.
         if configuration.witness != nil { return true }
         return configuration.allowsFailover(copies: requiredCopies(configuration.dataVoters.count), mayLoseWrites: mayLoseWrites)

@@ -17,6 +17,8 @@ import SessionRuntime
 ///         └────────────────────────── timeout ───────────────────────────┴──► failed: writes continue here
 @LoopActor final class Switchover {
     private static let tickMs = 5
+    /// The offer is repeated, because it may get lost, or find the target unable to campaign for a moment.
+    private static let offerRetryMs = 250
     private static let connectionsListedMax = 5
     /// Open transactions get this time to end. Then those that can be replayed move to the new master, and idle readers are ended.
     private static let graceMs = 1000
@@ -26,7 +28,7 @@ import SessionRuntime
     private let startedAtMs = EventLoop.nowMs()
     private let timeoutMs: Int
     private var done: AdminHandler.Done?
-    private var hasHandedOver = false
+    private var lastOfferMs: Int?
     /// The database connections with an open transaction or a running write, as of the last check.
     private var activeConnectionIDs: [UInt] = []
     /// Transactions are stopped only if all can be replayed, because any other might wait for their locks.
@@ -40,6 +42,8 @@ import SessionRuntime
     }
 
     private var elapsedMs: Int { EventLoop.nowMs() - startedAtMs }
+    private var hasHandedOver: Bool { lastOfferMs != nil }
+    private var isOfferDue: Bool { elapsedMs < timeoutMs && lastOfferMs.map { elapsedMs - $0 >= Self.offerRetryMs } ?? true }
 
     func begin() {
         node.context.log.logAndAudit("changing the master", ["to": "\(target.id)@\(target.address)"])
@@ -59,8 +63,8 @@ import SessionRuntime
             guard done != nil else { return }
             activeConnectionIDs = found.map(\.connectionID)
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
-            if !hasHandedOver, activeConnectionIDs.isEmpty, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
-                hasHandedOver = true
+            if isOfferDue, activeConnectionIDs.isEmpty, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
+                lastOfferMs = elapsedMs
                 node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.healthProblem?.explanation)
             }
             node.context.loop.after(milliseconds: Self.tickMs) { [self] in handOverIfDrained() }

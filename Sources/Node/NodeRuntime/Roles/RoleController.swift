@@ -192,7 +192,7 @@ import Telemetry
 }
 
 extension RoleController: ElectionDelegate {
-    var voterState: VoterState? { voterState(isAsked: node.admin.promotion?.hasPolledPeers ?? false) }
+    var voterState: VoterState? { voterState(isAsked: node.admin.promotion?.hasPolledPeers == true || elections.isTransferUnfinished) }
 
     func voterState(isAsked: Bool) -> VoterState? {
         if directory.state.yieldedToRival, node.admin.promotion?.isForced != true { return nil }
