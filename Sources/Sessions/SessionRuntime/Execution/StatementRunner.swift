@@ -87,8 +87,10 @@ struct StatementRunner {
         environment.variableAssigningRoutines.names(generation: environment.schemaGeneration) { names in
             guard lease.isActive else { return }
             var statement = statement
-            let identifiers = names?.isEmpty == false ? SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode) : nil
-            statement.assignsThroughFunction = names.map { !$0.isDisjoint(with: identifiers ?? []) } ?? true
+            // If the names cannot be read, the session is not pinned, because one failed query could otherwise pin the whole pool.
+            if let names, !names.isEmpty, let identifiers = SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode) {
+                statement.assignsThroughFunction = !names.isDisjoint(with: identifiers)
+            }
             substituteAndExecute(statement, lease)
         }
     }
