@@ -38,6 +38,12 @@ extension SimulatedCluster {
     func operatorLooks() {
         put(.operatorLooks, inUs: 500_000)
         for node in nodes { node.search() }
+        // A master that was removed while it was cut off never learns that, if none of the members that it knows is left.
+        let newest = nodes.map(\.configuration.stamp).max()
+        let onlyVoter = nodes.first { $0.isUp && $0.configuration.stamp == newest && $0.configuration.voters == [$0.id] }
+        if let leader, let onlyVoter, leader.election.epoch < onlyVoter.configuration.stamp.epoch {
+            return onlyVoter.promote()
+        }
         if let leader {
             // Where strangers were told to look nobody may know the cluster any more; one that was let in and has no list yet is none the wiser.
             let known = Set(leader.configuration.members.map(\.uuid))
