@@ -155,6 +155,8 @@ import Telemetry
     /// The takeover is complete, and the database accepts writes.
     func becameMaster() {
         roleChangeCount += 1
+        // A former master may have reported a removal that no other node stored.
+        node.members.admittedByMaster()
         node.database.openForClients()
         node.clients.broadcast { $0.masterChanged() }
         if let change = elections.failoverTimer.masterChange(nowMs: EventLoop.nowMs()) {
