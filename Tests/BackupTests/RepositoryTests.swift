@@ -67,6 +67,19 @@ struct RepositoryTests {
         try history.expire(before: Moment(seconds: 100))
         #expect(try history.bases().map(\.position.sequence) == [10, 20, 30, 40])
         #expect(try RestorePlan(history.repository, target: .latest).base.position.sequence == 40)
+        #expect(try RestorePlan(history.repository, target: .time(Moment(seconds: 200))).base.position.sequence == 10)
+        try history.expire(before: Moment(seconds: 250))
+        #expect(try history.bases().map(\.position.sequence) == [10, 20, 30, 40])
+    }
+
+    @Test func `a base backup from the future neither stops expiry nor counts for the schedule`() throws {
+        let history = try History(creating: "h", in: open(key: nil), after: .start)
+        for (sequence, time) in [(10, 100), (20, Moment.now.seconds + 86_400), (30, 300), (40, 400)] {
+            try history.repository.write("h/base/\(padded(time, 10))/manifest", fields: ["position": "0-1-\(sequence)", "time": "\(time)"])
+        }
+        #expect(try history.baseTimes().map(\.seconds) == [100, 300, 400])
+        try history.expire(before: Moment(seconds: 350))
+        #expect(try history.bases().map(\.position.sequence) == [30, 40])
     }
 
     /// Source: the examples of https://docs.aws.amazon.com/AmazonS3/latest/API/sig-v4-header-based-auth.html

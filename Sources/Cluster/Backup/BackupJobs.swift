@@ -4,6 +4,8 @@ import BlockingClient
 import ClusterModel
 import Dispatch
 import EventLoop
+import Glibc
+import NodeCore
 import Restore
 import Synchronization
 import SystemIO
@@ -21,6 +23,7 @@ import SystemIO
     }
 
     private static let jobsMax: Int = 16
+    private nonisolated static let throttledPauseMs: Int32 = 500
 
     private var jobs: [Job] = []
     /// Jobs that restore share the scratch directory, so they run one at a time.
@@ -77,7 +80,7 @@ import SystemIO
     }
 
     func restoreTable(
-        _ values: [String: String], _ history: History, _ access: BackupAccess, job: Job,
+        _ values: [String: String], _ history: History, _ access: BackupAccess, _ gate: WriteGate, job: Job,
         done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void
     ) {
         let restore = TableRestore(
@@ -89,7 +92,12 @@ import SystemIO
             try history.writeState()
             let plan = try RestorePlan(history.repository, target: target, history: values["history"], preferring: history.id)
             let restored = try RestoredDatabase(plan, work: access.scratchDirectory, progress: job.report)
-            return [["\(try restore.run(from: restored, to: live, progress: job.report))", "\(restored.position)", restored.time.text]]
+            let count = try restore.run(from: restored, to: live) { text in
+                job.report(text)
+                // These batches bypass flow control, so they make way while applications are throttled.
+                if gate.isThrottling { poll(nil, 0, Self.throttledPauseMs) }
+            }
+            return [["\(count)", "\(restored.position)", restored.time.text]]
         }
     }
 

@@ -57,7 +57,6 @@ package import Telemetry
         (self.context, self.delegate) = (context, delegate)
         guard isConfigured else { return }
         jobs.removeScratchFiles(BackupAccess(context))
-        wasPromotedByForce = access(newHistoryMarker, F_OK) == 0
         pin = context.replicationLog.retainLog { [unowned self] in archiver?.history.end ?? archived?.position ?? .start }
     }
 
@@ -70,7 +69,7 @@ package import Telemetry
     package func tick() {
         guard isConfigured else { return }
         if isMaster != wasMaster {
-            if wasMaster { forgetForcedPromotion() }
+            wasPromotedByForce = access(newHistoryMarker, F_OK) == 0
             stopArchiving()
             (wasMaster, nextReviewMs, error, broken) = (isMaster, 0, nil, nil)
         }
@@ -92,16 +91,7 @@ package import Telemetry
     }
 
     /// The excluded nodes may still be archiving, with other transactions under the same numbers.
-    package func prepareForcedPromotion() throws(SystemError) {
-        guard isConfigured else { return }
-        try TextFile.replace(newHistoryMarker, with: "")
-        wasPromotedByForce = true
-    }
-
-    private func forgetForcedPromotion() {
-        wasPromotedByForce = false
-        unlink(newHistoryMarker)
-    }
+    package func prepareForcedPromotion() throws(SystemError) { if isConfigured { try TextFile.replace(newHistoryMarker, with: "") } }
 
     private func audit(_ job: String, _ failure: OperationFailure?) {
         context.log.logAndAudit("a backup job has ended", ["job": job, "result": failure?.description ?? "it has succeeded"])
@@ -160,12 +150,12 @@ package import Telemetry
         }
         ask { () throws(OperationFailure) -> (History, [Moment], Moment?) in
             let history = try access.openHistory(replacing: replacing) { applied.value }
-            return (history, try history.bases().map(\.time), history.lastDrill())
+            return (history, try history.baseTimes(), history.lastDrill())
         } then: { [self] history, bases, drill in
             guard history.end <= context.appliedPosition.value, delegate.logHistory?.contradicts(history.end) != true else {
                 return breakChain(history.id, "the cluster has lost transactions that are archived")
             }
-            forgetForcedPromotion()
+            unlink(newHistoryMarker)
             (schedule.firstBase, schedule.lastBase, schedule.lastDrill) = (bases.first, bases.last, drill)
             archiver = Archiver(context, history) { [unowned self] in
                 delegate.backupDuty == .master
@@ -201,7 +191,7 @@ package import Telemetry
                     for other in try history.repository.histories() where other.id < history.id && other.endTime < cutoff { try other.remove() }
                 }
             }
-            return (try history.bases().map(\.time), history.lastDrill())
+            return (try history.baseTimes(), history.lastDrill())
         } then: { [self] found in
             guard archiver?.history.id == history.id else { return }
             guard let (bases, drill) = found else {
@@ -266,7 +256,8 @@ package import Telemetry
             baseJobs.append(job)
             takeBase(history)
         case .search: jobs.search(values, in: history, job: job)
-        case .restoreTable: jobs.restoreTable(values, history, BackupAccess(context), job: job) { [self] in audit("restore-table", $0) }
+        case .restoreTable:
+            jobs.restoreTable(values, history, BackupAccess(context), context.writeGate, job: job) { [self] in audit("restore-table", $0) }
         case .status: break
         }
     }

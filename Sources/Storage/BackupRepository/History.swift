@@ -110,6 +110,9 @@ package struct History: Sendable {
         }.compactMap(\.self).sorted { $0.position.sequence < $1.position.sequence }
     }
 
+    /// Returns the times of the base backups in ascending order, without those from a clock that was ahead.
+    package func baseTimes() throws(OperationFailure) -> [Moment] { try bases().filter { !$0.isFromFuture }.map(\.time).sorted() }
+
     func partName(_ index: Int, ofBase name: String) -> String { "\(id)/base/\(name)/\(padded(index, 8)).zst" }
     package func readPart(_ index: Int, of base: Base) throws(OperationFailure) -> [UInt8] { try repository.read(partName(index, ofBase: base.name)) }
 
@@ -142,7 +145,9 @@ package struct History: Sendable {
     package func expire(before cutoff: Moment) throws(OperationFailure) {
         let all = try bases()
         guard let newest = all.last else { return }
-        let kept = all.dropFirst(max(0, all.prefix { $0.time <= cutoff }.count - 1))
+        // Times are out of order after a wrong clock. A backup from the future must not keep the log forever.
+        let start = all.indices.reversed().filter { all[$0].time <= cutoff }.max { all[$0].time < all[$1].time } ?? 0
+        let kept = all.dropFirst(min(start, all.firstIndex { $0.time > cutoff && !$0.isFromFuture } ?? start))
         // A directory without a manifest is an interrupted backup, unless it is newer than every complete one.
         let unwanted = try repository.list("\(id)/base").filter { name in name < newest.name || all.contains { $0.name == name } }
         for name in unwanted where !kept.contains(where: { $0.name == name }) { try removeBase(name) }
@@ -166,4 +171,9 @@ package struct History: Sendable {
         for name in try repository.list("\(id)/log") { try repository.removeAll(in: "\(id)/log/\(name)") }
         for name in ["/base", "/log", "/drill.zst", "/start.zst", "/state.zst", ""] { try repository.remove(id + name) }
     }
+}
+
+extension History.Base {
+    /// The nodes' clocks may differ by a minute.
+    fileprivate var isFromFuture: Bool { time.seconds > Moment.now.seconds + 60 }
 }

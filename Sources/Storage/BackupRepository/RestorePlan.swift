@@ -44,13 +44,19 @@ package struct RestorePlan: Sendable {
         // Histories reuse GTIDs, so a GTID from a live cluster means its own history.
         let namesGTID = if case .time = target { false } else { target != .latest }
         let histories = try repository.histories(only: id ?? (namesGTID ? preferred : nil))
-        let latest = histories.max { ($0.endTime, $0.id) < ($1.endTime, $1.id) }
+        var latest: (time: Moment, id: String)?
         for history in histories {
             let bases = try history.bases()
+            // A clock that was set back can make a history end before its own beginning.
+            let end = (time: max(history.endTime, bases.first?.time ?? history.endTime), id: history.id)
+            latest = latest.flatMap { $0 > end ? $0 : nil } ?? end
             guard let first = bases.first else { continue }
             let last = max(history.endTime, bases.last?.time ?? first.time)
             windows.append("history \(history.id) reaches from \(first.time.text) (\(first.position)) to \(last.text) (\(history.end))")
-            if let base = bases.last(where: { Self.leads(from: $0, to: target, in: history) }) { candidates.append((history, base)) }
+            let usable = bases.filter { Self.leads(from: $0, to: target, in: history) }
+            // A base backup from a slow clock is later in the log than its time says.
+            let base = if case .time = target { usable.reversed().max { $0.time < $1.time } } else { usable.last }
+            if let base { candidates.append((history, base)) }
         }
         if let own = candidates.first(where: { $0.history.id == preferred }) { candidates = [own] }
         if target == .latest, let latest {
