@@ -21,8 +21,9 @@ struct RepositoryOptions: ParsableArguments {
 
     func run(_ body: (Repository, Terminal) throws -> Void) throws {
         let file = configPath(nil) ?? "/etc/ddbnode/node.json"
-        let configured = repository == nil ? try? NodeSettings.load(file: file, flags: CommandLineFlags(), environment: .current).get().backup : nil
-        var settings = configured ?? BackupSettings()
+        var settings = (try? NodeSettings.load(file: file, flags: CommandLineFlags(), environment: .current).get().backup) ?? BackupSettings()
+        // The node's key and credentials belong to its own repository.
+        if let repository, repository.split(separator: "/") != settings.repository?.split(separator: "/") { settings = BackupSettings() }
         (settings.repository, settings.keyFile, settings.endpoint) = (
             repository ?? settings.repository, keyFile ?? settings.keyFile, endpoint ?? settings.endpoint
         )

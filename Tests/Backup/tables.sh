@@ -4,6 +4,7 @@
 # shellcheck source=Tests/Backup/support.sh
 source "$(dirname "$0")/support.sh"
 
+use_key
 (umask 077 && echo '{"database": {"options": {"lower_case_table_names": "1", "collation_server": "latin1_german1_ci", "skip_host_cache": "ON"}}}' >node.json)
 ddbnode --config node.json --role master --listen "$node" --data "$work/node1" --no-console >node1.log 2>&1 &
 pids[1]=$!
@@ -16,6 +17,11 @@ INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
 CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
 INSERT INTO parted VALUES (1, 1.2345678, 5), (2, 0, 0); UPDATE parted SET b = 1 WHERE id = 2;
 SQL
+# A base backup lacks this row, and the replay must get past its update.
+new -e 'CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; INSERT INTO shop.cache VALUES (1, 1)'
+ddbnode backup create "$node" >/dev/null
+new -e 'UPDATE shop.cache SET v = 2'
+expect 'base backup of' env DDBNODE_CONFIG=node.json DDBNODE_ROLE=master ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY/"
 contents='SELECT * FROM numbered; SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'
 before=$(new shop -e "$contents")
 new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
