@@ -25,9 +25,20 @@ old -e 'SET GLOBAL binlog_format = ROW; DROP TABLE shop.merged'
 
 say "a table that cannot be converted"
 old -e 'CREATE TABLE shop.grouped (a INT, b INT AUTO_INCREMENT, PRIMARY KEY (a, b)) ENGINE=MyISAM'
-refuse 'grouped' import start "${from[@]}"
+refuse 'begins with its AUTO_INCREMENT column' import check "${from[@]}"
+old -e "DROP TABLE shop.grouped; CREATE TABLE shop.wide ($(printf 'c%s CHAR(100), ' {1..100}) id INT) ENGINE=MyISAM CHARSET=latin1"
+expect 'columns to TEXT' import check "${from[@]}"
+old -e "INSERT INTO shop.wide VALUES ($(printf "'%s', " {1..100}) 1)"
+refuse 'wide' import start "${from[@]}"
 expect mine new -e 'CREATE TABLE mine.t (i INT); DROP TABLE mine.t; SHOW DATABASES'
-old -e 'DROP TABLE shop.grouped'
+old -e 'DROP TABLE shop.wide'
+
+say "objects in the system databases"
+old -e 'CREATE TABLE mysql.notes (i INT); CREATE DATABASE ddbnode'
+notes=$(import start "${from[@]}")
+for text in mysql.notes 'database ddbnode was left out'; do expect "$text" echo "$notes"; done
+import abort --yes >/dev/null
+old -e 'DROP TABLE mysql.notes; DROP DATABASE ddbnode'
 
 say "a definition that the server cannot print"
 old -e "CREATE TABLE shop.votes (vote ENUM('👍', '👎') COLLATE utf8mb4_bin); INSERT INTO shop.votes VALUES ('👎')"

@@ -168,5 +168,14 @@ final class InitialCopy {
         for (label, sql) in [("loadable function", "SELECT name FROM mysql.func"), ("foreign server", "SELECT Server_name FROM mysql.servers")] {
             notes += try source.column(sql).map { "The \(label) \($0) was left out." }
         }
+        let objects = """
+            SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES WHERE TABLE_SCHEMA IN ('mysql', 'sys') \
+            UNION SELECT CONCAT(ROUTINE_SCHEMA, '.', ROUTINE_NAME) FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA IN ('mysql', 'sys')
+            """
+        let foreign = Set(try source.column(objects)).subtracting(try cluster.connect(nil).column(objects)).sorted()
+        if !foreign.isEmpty { notes.append("These objects of the system databases were left out: \(foreign.joined(separator: ", ")).") }
+        if try !source.rows("SHOW DATABASES LIKE 'ddbnode'").isEmpty {
+            notes.append("The database ddbnode was left out, because the cluster reserves that name.")
+        }
     }
 }

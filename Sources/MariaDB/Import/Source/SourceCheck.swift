@@ -137,6 +137,7 @@ struct SourceCheck {
             if Definition.convertedEngines.contains(table.engine) {
                 let wait = "Writes to it wait while \(lockedMiB) MiB of such tables are read, at the start and at the cutover."
                 add(.warning, "engine", "The table \(name) uses \(table.engine), and becomes InnoDB. \(wait)", toInnoDB)
+                try checkConversion(table)
             } else if !table.isTransactional {
                 add(.obstacle, "unsupported-engine", "The table \(name) uses the engine \(table.engine), which cannot be imported.", toInnoDB)
             }
@@ -179,6 +180,24 @@ struct SourceCheck {
             add(
                 .obstacle, "disk-space", "The import needs about \(neededMiB) MiB on each node, and the master has \(freeMiB) MiB.",
                 "Enlarge the disks.")
+        }
+    }
+
+    /// Lets the cluster's InnoDB judge the definition. A temporary table cannot have partitions or full-text indexes, so those stay unchecked.
+    private mutating func checkConversion(_ table: Table) throws(OperationFailure) {
+        let sql = Definition.withInnoDB(try source.rows("SHOW CREATE TABLE \(table.quotedName)").first?.last ?? "")
+        guard let body = sql.firstRange(of: " (\n") else { return }
+        do throws(OperationFailure) {
+            let create = "SET STATEMENT innodb_strict_mode=1 FOR CREATE TEMPORARY TABLE mysql.ddbnode_check" + sql[body.lowerBound...]
+            try target.run(create, "DROP TEMPORARY TABLE mysql.ddbnode_check")
+        } catch {
+            let problems: [UInt32: (Severity, String, String)] = [
+                1075: (.obstacle, "has no index that begins with its AUTO_INCREMENT column", "Add one. New values are then unique in the table."),
+                1071: (.obstacle, "has a key that is too long", "Shorten the key."),
+                1118: (.warning, "can have rows that are too long", "Change some of its CHAR or VARCHAR columns to TEXT."),
+            ]
+            guard let (severity, problem, fix) = problems[error.number] else { return }
+            add(severity, "conversion", "The table \(table.quotedName) \(problem), which InnoDB refuses.", fix)
         }
     }
 
