@@ -41,8 +41,13 @@ extension WholeClusters {
                 try a.ok("CREATE FUNCTION d.passes() RETURNS INT BEGIN CALL d.outputs(@z); RETURN 1; END")
                 try a.ok("CREATE FUNCTION d.nests() RETURNS INT RETURN d.hides()")
                 try a.ok("CREATE FUNCTION d.counts() RETURNS INT RETURN @`n` := 8")
-                try a.ok("CREATE FUNCTION d.reads_only() RETURNS INT RETURN @x IS NULL AND @@autocommit = 1 AND 'a@b' = '%@%'")
-                let cases = [("sets", "@x", "5"), ("hides", "@y", "6"), ("passes", "@z", "7"), ("nests", "@y", "6"), ("counts", "@n", "8")]
+                try a.ok("CREATE PROCEDURE d.t() SET @x = 1")
+                try a.ok("CREATE FUNCTION d.v() RETURNS INT BEGIN SET@x=1; RETURN 1; END")
+                try a.ok("CREATE FUNCTION d.`ä`() RETURNS INT RETURN @n := 1")
+                try a.ok("CREATE FUNCTION d.reads_only() RETURNS INT RETURN @x = 1 AND COALESCE(@x, 0) >= 1 AND @@autocommit = 1 AND 'a@b' = '%@%'")
+                let cases = [
+                    ("sets", "@x", "5"), ("hides", "@y", "6"), ("passes", "@z", "7"), ("nests", "@y", "6"), ("counts", "@n", "8"), ("v", "@x", "1"),
+                ]
                 for database in [nil, "d"] {
                     for (function, variable, value) in cases {
                         if let database { try a.ok("USE \(database)") }
@@ -57,7 +62,7 @@ extension WholeClusters {
                         #expect(try a.value("SELECT \(variable)") == nil, "\(function)")
                     }
                 }
-                try a.ok("SELECT d.reads_only()")
+                try a.ok("SELECT d.reads_only(), v FROM d.t")
                 #expect(try a.rows(".status").contains("pool.in_use|0"))
             }
         }

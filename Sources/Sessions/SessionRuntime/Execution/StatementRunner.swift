@@ -69,7 +69,7 @@ struct StatementRunner {
             let identifiers = SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode),
             SQLText.firstWords(1, of: statement.statement.sql) == "CALL"
         else { return substituteAndExecute(statement, lease) }
-        environment.statefulRoutines.names(generation: environment.schemaGeneration) { names in
+        environment.statefulRoutines.names(generation: environment.routineGeneration) { names in
             guard lease.isActive else { return }
             var statement = statement
             statement.leavesNoState = names?.isDisjoint(with: identifiers) ?? false
@@ -84,12 +84,13 @@ struct StatementRunner {
         guard statement.statement.form.executesStatement, !scope.localPins.contains(.assignedVariables) else {
             return substituteAndExecute(statement, lease)
         }
-        environment.variableAssigningRoutines.names(generation: environment.schemaGeneration) { names in
+        environment.variableAssigningRoutines.names(generation: environment.routineGeneration) { names in
             guard lease.isActive else { return }
             var statement = statement
             // If the names cannot be read, the session is not pinned, because one failed query could otherwise pin the whole pool.
-            if let names, !names.isEmpty, let identifiers = SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode) {
-                statement.assignsThroughFunction = !names.isDisjoint(with: identifiers)
+            if let names, !names.isEmpty {
+                let called = SessionFunctions.calledNames(in: statement.statement.sql, mode: connections.lexicalMode)
+                statement.assignsThroughFunction = !names.isDisjoint(with: called)
             }
             substituteAndExecute(statement, lease)
         }
@@ -435,7 +436,12 @@ struct StatementRunner {
         if !statement.classification.isPlainRead { connection.isInsertIDCertain = false }
         // A function may have taken a lock, or left other state that the server does not report.
         if statement.classification.sessionFacts.contains(.callsFunction) { connection.needsReset = true }
-        if classes.contains(.tableDefinition) { environment.sharedState.schemaChanged() }
+        if classes.contains(.tableDefinition) {
+            // Applications run these two kinds of DDL routinely, and listing the routines again is expensive.
+            let words = statement.classification.statementCount == 1 ? SQLText.firstWords(2, of: statement.statement.sql) : ""
+            let isOnlyTables = ["TRUNCATE ", "CREATE TEMPORARY", "DROP TEMPORARY"].contains(where: words.hasPrefix)
+            environment.sharedState.schemaChanged(mayAffectRoutines: !isOnlyTables)
+        }
         if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
         if classes.contains(.drop), statement.classification.droppedTablesRange == nil { environment.pool.databaseDropped() }
         scope.localState.recordExecution(statement.classification)
@@ -446,6 +452,7 @@ struct StatementRunner {
 extension SessionEnvironment {
     /// A number that changes whenever the schema may have changed.
     fileprivate var schemaGeneration: Int { sharedState.schemaGeneration + conditions.roleChangeCount }
+    fileprivate var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
     /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
     /// In any other case the read may have been killed on purpose.
     func mayRetryRead(_ kind: Classification, after error: DatabaseError) -> Bool {

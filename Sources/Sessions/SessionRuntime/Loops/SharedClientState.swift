@@ -21,6 +21,7 @@ package final class SharedClientState: Sendable {
     let writeGate: WriteGate
     let mayHaveTemporaryIndex: SharedFlag, hasRecentReaders: SharedFlag
     private let schemaChangeCount = Atomic<Int>(0)
+    private let routineChangeCount = Atomic<Int>(0)
     package let slots: ClientSlots
     /// The total size in bytes of clients' incomplete, queued and running requests.
     private let totalRequestBytes = Atomic<Int>(0)
@@ -48,7 +49,11 @@ package final class SharedClientState: Sendable {
     /// A number that changes whenever a client of this node has changed the schema.
     var schemaGeneration: Int { schemaChangeCount.load(ordering: .acquiring) }
 
-    func schemaChanged() {
+    /// A number that changes whenever a client of this node may have changed a stored routine.
+    var routineGeneration: Int { routineChangeCount.load(ordering: .acquiring) }
+
+    func schemaChanged(mayAffectRoutines: Bool = true) {
+        if mayAffectRoutines { routineChangeCount.wrappingAdd(1, ordering: .releasing) }
         schemaChangeCount.wrappingAdd(1, ordering: .releasing)
         sessionViewFlag.requestCheck()
     }

@@ -8,7 +8,8 @@ final class StatefulRoutines {
         case any = "@|get_lock|temporary|prepare|execute|transaction[[:space:]]+(isolation|read)|nextval|next[[:space:]]+value|sys`?[.]"
         /// An assignment by `SET`, `:=`, `INTO` or an output parameter.
         case userVariable = """
-            (?<![@[:alnum:]_])@[^@[:space:]=;]+[[:space:]]*:?=|into[[:space:]]*([[:alnum:]_$`]+[[:space:]]*,[[:space:]]*)*@\
+            (?<!@)@[^@=;]{1,66}:=|(set|diagnostics|condition[[:space:]]+[^[:space:]]+|,)[[:space:]]*@[[:alnum:]_$.`]+[[:space:]]*=\
+            |into[[:space:]]*([[:alnum:]_$`]+[[:space:]]*,[[:space:]]*)*@\
             |call[[:space:]][^;]*[(,][[:space:]]*@[^@]
             """
     }
@@ -26,13 +27,20 @@ final class StatefulRoutines {
 
     init(_ connection: ControlConnection, leaving state: State) {
         self.connection = connection
+        // The procedures of `sys` use user variables. Only a function can be called from a query.
+        let rest =
+            switch state {
+            case .any: "UNION SELECT name FROM mysql.proc WHERE db = 'sys' AND type = 'PROCEDURE'"
+            case .userVariable:
+                "WHERE name NOT REGEXP '[^ -~]' AND name IN (SELECT name FROM mysql.proc WHERE type <> 'PROCEDURE')"
+            }
         query = """
             SET STATEMENT max_statement_time=2 FOR WITH RECURSIVE stateful(name) AS (\
             SELECT CONVERT(p.name USING utf8mb4) COLLATE utf8mb4_general_ci FROM mysql.proc p WHERE p.db <> 'sys' AND \(Self.body) REGEXP \
             '\(state.rawValue)' \
             UNION SELECT CONVERT(p.name USING utf8mb4) COLLATE utf8mb4_general_ci FROM mysql.proc p JOIN stateful s \
             ON p.db <> 'sys' AND \(Self.body) REGEXP CONCAT('(?<![a-z0-9_$])\\\\Q', s.name, '\\\\E(?![a-z0-9_$])')) \
-            SELECT LOWER(name) FROM stateful \(state == .any ? " UNION SELECT name FROM mysql.proc WHERE db = 'sys' AND type = 'PROCEDURE'" : "")
+            SELECT LOWER(name) FROM stateful \(rest)
             """
     }
 

@@ -25,6 +25,11 @@ package struct SessionFunctions {
         TokenBuffer(sql, mode: mode).map { tokens in Set(tokens.indices.map(tokens.name)) }
     }
 
+    /// Returns the lowercase names that a parenthesis follows, which includes every called function.
+    package static func calledNames(in sql: [UInt8], mode: LexicalMode) -> Set<String> {
+        TokenBuffer(sql, mode: mode).map { tokens in Set(tokens.indices.filter { tokens.isCharacter($0 + 1, "(") }.map(tokens.name)) } ?? []
+    }
+
     /// Returns nil if the text needs no change.
     package func substituting(in sql: [UInt8], _ kind: Classification, mode: LexicalMode) -> [UInt8]? {
         // A definition must keep the functions, which later statements evaluate.
