@@ -28,8 +28,8 @@ package struct ApplyLagController: Sendable {
     private static let firstProgressMs: Int = 200
     private static let averagingMs: Double = 400
     private static let factorMin: Double = 0.3
-    /// The quota ends after the backlog has been small for this time.
-    private static let releaseAfterMs: Int = 1000
+    /// The quota ends after the backlog has been small for this time. Until the delayed writes have run, a small backlog proves nothing.
+    private static let releaseAfterMs: Int = 2000
 
     /// Nil while writes are not limited.
     package private(set) var quota: Quota?
