@@ -72,10 +72,14 @@ import SessionRuntime
     }
 
     private func timedOut() {
+        if hasHandedOver, activeConnectionIDs.isEmpty {
+            let advice = "it may still become master, so check .status before you rely on either node"
+            return finish(.failure(ReplyError(.notReady, "after \(elapsedMs) ms node \(target.id) was not elected yet; \(advice)")))
+        }
         let listed = activeConnectionIDs.filter { $0 != 0 }.sorted().prefix(Self.connectionsListedMax).map { "\($0)" }.joined(separator: ", ")
         let reason =
             activeConnectionIDs.isEmpty
-            ? "node \(target.id) \(hasHandedOver ? "was not elected" : "did not catch up")"
+            ? "node \(target.id) did not catch up"
             : "\(activeConnectionIDs.count) transactions or writes stayed open on this master, on database connections \(listed): "
                 + "end them, or KILL their connections, and try again"
         finish(.failure(ReplyError(.notReady, "the master was not changed: after \(elapsedMs) ms \(reason)")))
