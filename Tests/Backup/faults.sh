@@ -23,6 +23,17 @@ if [ -n "${pids[minio]:-}" ]; then
     kill -CONT "${pids[minio]}"
     await_health
 fi
+if [ -z "${pids[minio]:-}" ]; then
+    say "a master without backup settings"
+    number=$(($(master 2) % 3 + 1))
+    stop TERM "$number"
+    DDBNODE_BACKUP_REPOSITORY='' start_node "$number"
+    eventually 60 ddbnode console "$work/node$(master $((number % 3 + 1)))" -e ".switchover $number"
+    eventually 120 sh -c "ddbnode status $work/node2 | grep 'the master has the same backup settings'"
+    stop TERM "$number"
+    start_node "$number"
+    await_health
+fi
 await_writes 500
 kill -KILL "${pids[1]}" "${pids[2]}" "${pids[3]}"
 stop_writer

@@ -45,6 +45,8 @@ package import Telemetry
     private var archived: (position: Position, time: Moment)?
     /// The history that cannot be continued, and the reason. It is cleared by the next base backup.
     private var broken: (history: String, reason: String)?
+    /// On a slave, the end of an archive that no longer advances. A master without backup settings cannot report that itself.
+    private var stalledAt: Moment?
     private var error: String?
     private var isBusy: Bool = false, isDrilling: Bool = false, wasMaster: Bool = false
     /// Whether the archive must start a new history. The file at `newHistoryMarker` records this until that history exists.
@@ -71,7 +73,7 @@ package import Telemetry
         if isMaster != wasMaster {
             wasPromotedByForce = access(newHistoryMarker, F_OK) == 0
             stopArchiving()
-            (wasMaster, nextReviewMs, error, broken) = (isMaster, 0, nil, nil)
+            (wasMaster, nextReviewMs, error, broken, stalledAt) = (isMaster, 0, nil, nil, nil)
         }
         if archiver != nil || !isMaster { lastArchiving = .now }
         base?.tick()
@@ -134,7 +136,9 @@ package import Telemetry
             // The master may be initializing the repository.
             isFirstAttempt ? try? access.findHistory() : try access.findHistory()
         } then: { [self] history in
-            if let history { archived = (history.end, history.endTime) } else { nextReviewMs = EventLoop.nowMs() + Self.retryMs }
+            if let history { archived = (history.end, history.endTime) }
+            stalledAt = history.flatMap { Moment.now.seconds - $0.endTime.seconds > 2 * Self.staleSeconds ? $0.endTime : nil }
+            if history == nil || stalledAt != nil { nextReviewMs = EventLoop.nowMs() + Self.retryMs }
         }
     }
 
@@ -279,6 +283,7 @@ package import Telemetry
 
     package var healthProblem: String? {
         if let error { return "Backups do not work: \(error)." }
+        if let stalledAt { return "The archive is complete only up to \(stalledAt.text); check that the master has the same backup settings." }
         guard isConfigured, isMaster else { return nil }
         if let broken { return "The backup chain is broken, because \(broken.reason); a new base backup will continue it." }
         if let reason = schedule.baseError { return "The last base backup has failed: \(reason)." }

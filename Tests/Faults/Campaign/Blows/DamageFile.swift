@@ -71,6 +71,6 @@ struct DamageFile: Blow {
         guard try Processes.run(["find", node.data, "-mindepth", "1", "-delete"], log: node.log) == 0 else {
             throw Failure("\(node.data) can't be emptied")
         }
-        node.configure(id: nil, master: master.address, Cluster.settings(electionTimeoutMs: cluster.electionTimeoutMs))
+        node.configure(id: nil, master: master.address, node.settings)
     }
 }
