@@ -17,7 +17,9 @@ struct KillWithBacklog: Blow {
         switch cause {
         case .bulkChange: _ = try run(["UPDATE campaign.keyless SET n = n + 1"], on: master)
         case .blockedDDL:
-            for slave in slaves { readers += try run(["START TRANSACTION READ ONLY", "SELECT * FROM campaign.held"], on: slave) }
+            // A slave that pauses for a base backup would let the master answer, where the reader would block the DDL.
+            let statements = [".consistency local", "START TRANSACTION READ ONLY", "SELECT * FROM campaign.held"]
+            for slave in slaves { readers += try run(statements, on: slave) }
             _ = try run(["ALTER TABLE campaign.held COMMENT '\(Clock.nowMs)'"], on: master)
         case .slowSlaves:
             for _ in 0..<30 {
