@@ -4,7 +4,9 @@ import Simulation
 import Testing
 
 struct ApplyLagControllerTests {
-    @Test(arguments: 1...200 as ClosedRange<UInt64>) func `the best slave stays within the limit, and a slow one costs nothing`(seed: UInt64) {
+    @Test(arguments: Array(1...200) + [15389, 50206] as [UInt64]) func `the best slave stays within the limit, and a slow one costs nothing`(
+        seed: UInt64
+    ) {
         #expect(FlowSimulation.run(seed: seed) == nil)
     }
 

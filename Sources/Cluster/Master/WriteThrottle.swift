@@ -55,7 +55,9 @@ import Telemetry
             })
         _ = context.writeGate.longStatements(after: slaves.values.min() ?? committed)
         let limitMs = context.settings.replication.applyLagMsMax
-        controller.update(committed: committed.sequence, applied: slaves.mapValues(\.sequence), limitMs: limitMs, nowMs: nowMs)
+        controller.update(
+            committed: committed.sequence, applied: slaves.mapValues(\.sequence), queuedMs: context.writeGate.queuedMs, limitMs: limitMs, nowMs: nowMs
+        )
         if before != nil {
             context.counters.throttledMs += nowMs - last.atMs
             let commits = Double(max(committed.sequence, last.committed) - last.committed)

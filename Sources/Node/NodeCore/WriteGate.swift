@@ -22,6 +22,8 @@ package final class WriteGate: Sendable {
     package var isThrottling: Bool { isLimited.load(ordering: .relaxed) }
     package var admittedCount: Int { admission.withLock(\.admittedCount) }
 
+    package var queuedMs: Int { admission.withLock { $0.queuedMs(nowUs: Int(EventLoop.nowNanoseconds() / 1000)) } }
+
     /// Nil ends the limit.
     package func limit(toPerSecond rate: Double?) {
         admission.withLock { $0.perSecond = rate }

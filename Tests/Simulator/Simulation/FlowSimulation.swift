@@ -48,7 +48,8 @@ package enum FlowSimulation {
             if nowMs % ApplyLagController.intervalMs == 0 {
                 let applied = Dictionary(
                     uniqueKeysWithValues: slaves.indices.map { (NodeID(rawValue: UInt32($0 + 2)) ?? .unassigned, slaves[$0].reported) })
-                controller.update(committed: UInt64(committed), applied: applied, limitMs: limitMs, nowMs: nowMs)
+                controller.update(
+                    committed: UInt64(committed), applied: applied, queuedMs: admission.queuedMs(nowUs: nowMs * 1000), limitMs: limitMs, nowMs: nowMs)
                 admission.perSecond = controller.quota?.commitsPerSecond
             }
             if nowMs == settleMs { committedAtSettle = committed }

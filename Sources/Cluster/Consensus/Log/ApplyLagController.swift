@@ -28,7 +28,7 @@ package struct ApplyLagController: Sendable {
     private static let firstProgressMs: Int = 200
     private static let averagingMs: Double = 400
     private static let factorMin: Double = 0.3
-    /// The quota ends after the backlog has been small for this time. Until the delayed writes have run, a small backlog proves nothing.
+    /// The quota ends after the backlog has been small for this time.
     private static let releaseAfterMs: Int = 2000
 
     /// Nil while writes are not limited.
@@ -46,8 +46,11 @@ package struct ApplyLagController: Sendable {
     ///
     /// - Parameters:
     ///   - applied: the last applied sequence number of each slave that could be elected.
+    ///   - queuedMs: see `WriteAdmission.queuedMs`.
     ///   - limitMs: 0 disables the quota.
-    package mutating func update(committed: UInt64, applied: [NodeID: UInt64], limitMs: Int, nowMs: Int) {
+    package mutating func update(committed: UInt64, applied: [NodeID: UInt64], queuedMs: Int = 0, limitMs: Int, nowMs: Int) {
+        // Until the delayed writes have run, a small backlog proves nothing.
+        if quota != nil, queuedMs >= limitMs / 4 { laggedAtMs = nowMs }
         let elapsedMs = Double(nowMs - (updatedAtMs ?? nowMs))
         let decay = Self.averagingMs / (Self.averagingMs + elapsedMs)
         var next: [NodeID: Progress] = [:]

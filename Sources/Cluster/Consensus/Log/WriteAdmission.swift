@@ -12,6 +12,9 @@ package struct WriteAdmission: Sendable {
 
     package init() {}
 
+    /// The time until all writes that are waiting have been admitted.
+    package func queuedMs(nowUs: Int) -> Int { max(0, nextTurnUs - nowUs) / 1000 }
+
     /// Returns the time for which a write that arrives now must wait.
     package mutating func admit(nowUs: Int) -> Int {
         admittedCount += 1
