@@ -72,6 +72,15 @@ struct RepositoryTests {
         #expect(try history.bases().map(\.position.sequence) == [10, 20, 30, 40])
     }
 
+    @Test func `a base backup from the future does not make an earlier history the latest`() throws {
+        let repository = try open(key: nil)
+        for (id, time) in [("a", Moment.now.seconds + 86_400), ("b", Moment.now.seconds + 30)] {
+            _ = try History(creating: id, in: repository, after: .start)
+            try repository.write("\(id)/base/\(padded(time, 10))/manifest", fields: ["position": "0-1-1", "time": "\(time)"])
+        }
+        #expect(try RestorePlan(repository, target: .latest).history.id == "b")
+    }
+
     @Test func `a base backup from the future neither stops expiry nor counts for the schedule`() throws {
         let history = try History(creating: "h", in: open(key: nil), after: .start)
         for (sequence, time) in [(10, 100), (20, Moment.now.seconds + 86_400), (30, 300), (40, 400)] {

@@ -175,5 +175,5 @@ package struct History: Sendable {
 
 extension History.Base {
     /// The nodes' clocks may differ by a minute.
-    fileprivate var isFromFuture: Bool { time.seconds > Moment.now.seconds + 60 }
+    var isFromFuture: Bool { time.seconds > Moment.now.seconds + 60 }
 }

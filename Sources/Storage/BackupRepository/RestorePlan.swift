@@ -48,7 +48,7 @@ package struct RestorePlan: Sendable {
         for history in histories {
             let bases = try history.bases()
             // A clock that was set back can make a history end before its own beginning.
-            let end = (time: max(history.endTime, bases.first?.time ?? history.endTime), id: history.id)
+            let end = (time: max(history.endTime, bases.first { !$0.isFromFuture }?.time ?? history.endTime), id: history.id)
             latest = latest.flatMap { $0 > end ? $0 : nil } ?? end
             guard let first = bases.first else { continue }
             let last = max(history.endTime, bases.last?.time ?? first.time)

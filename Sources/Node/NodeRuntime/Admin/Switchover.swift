@@ -72,7 +72,7 @@ import SessionRuntime
     }
 
     private func timedOut() {
-        if hasHandedOver, activeConnectionIDs.isEmpty {
+        if hasHandedOver {
             let advice = "it may still become master, so check .status before you rely on either node"
             return finish(.failure(ReplyError(.notReady, "after \(elapsedMs) ms node \(target.id) was not elected yet; \(advice)")))
         }
