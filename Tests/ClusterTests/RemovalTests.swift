@@ -43,6 +43,24 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a node whose removal no other node stored serves as the next master`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (id INT PRIMARY KEY)"]) { cluster in
+                // Only this slave has the whole log, so it wins the election.
+                let (removed, other) = (cluster.slave(1), cluster.slave(2))
+                try other.stop()
+                try cluster.master.connect().ok("INSERT INTO d.t VALUES (1)")
+                for node in [cluster.master, removed] { node.kill() }
+                // The first line is an optional checksum.
+                let state = removed.data + "/node.state"
+                let changed = Processes.shell("sed -i 1d \(state) && echo removed=yes >> \(state)")
+                try #require(changed.code == 0, "\(changed.output)")
+                for node in [removed, other] { try node.launch() }
+                #expect(try cluster.waitForLeader() === removed)
+                try removed.connect().ok("INSERT INTO d.t VALUES (2)")
+                #expect(Files.text(state)?.contains("removed=yes") == false)
+            }
+        }
+
         @Test func `a stranger on the master's port takes no node out that has a secret`() throws {
             // By TLS it would not get as far as to say anything.
             let settings = ["cluster": #"{"name": "c", "secret": "0123456789abcdef"}"#, "tls": #"{"nodes": "prefer"}"#]
