@@ -4,7 +4,7 @@
 need_front() {
     ! is_ready front || return 0
     progress "starting a server, and a node and HAProxy before it"
-    start_server behind master 1 --max-connections=512
+    start_server behind master 1 --max-connections=512 --log-slave-updates=1
     choose_port front-drivers
     (umask 077 && printf '%s\n' "$password" >"$work/front.password")
     printf '{"authentication": "accounts", "mysql": {"listen": "127.0.0.1:%s"}, "database": {"mode": "external", "socket": "%s", "user": "bench", "passwordFile": "%s"}}\n' \

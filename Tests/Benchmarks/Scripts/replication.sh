@@ -62,8 +62,10 @@ compare_visible() {
 # look_for_writes <side> <pair> <master> <slave>
 look_for_writes() {
     local side=$1 pair=$2 part
-    begin_load others run "$3" --workload insert --rate 400 --connections 8 --rows "$rows" --seconds $((seconds + 1))
-    load visible "$3" "$4" --rate 100 --seconds "$seconds"
+    begin_load others run "$3" --workload insert --rate 400 --connections 8 --rows "$rows" --seconds $((seconds + 2))
+    # A slave stops gathering transactions within a second of a client's first read.
+    load visible "$3" "$4" --rate 100 --seconds 1
+load visible "$3" "$4" --rate 100 --seconds "$seconds"
     finish_load others
     for part in p50 p99; do
         note value visible-$part "$side" "$pair" "$(calculate "$(figure ${part}_us) / 1000")"

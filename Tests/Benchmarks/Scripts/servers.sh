@@ -141,7 +141,7 @@ need_gate() {
     ! is_ready gate || return 0
     progress "starting a server, and a node before it"
     # Direct clients and the node's pool together.
-    start_server direct master 1 --max-connections=512
+    start_server direct master 1 --max-connections=512 --log-slave-updates=1
     (umask 077 && printf '%s\n' "$password" >"$work/gate.password")
     printf '{"database": {"mode": "external", "socket": "%s", "user": "bench", "passwordFile": "%s"}}\n' \
         "$(server_socket direct)" "$work/gate.password" >"$work/gate.json"
