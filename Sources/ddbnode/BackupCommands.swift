@@ -19,9 +19,15 @@ struct RepositoryOptions: ParsableArguments {
     @Option(help: ArgumentHelp("An S3-compatible store (default: AWS_ENDPOINT_URL, else Amazon S3).", valueName: "url")) var endpoint: String?
     @OptionGroup var output: OutputOptions
 
+    /// The settings of this machine's node, if it has one.
+    var node: NodeSettings? {
+        try? NodeSettings.load(file: configPath(nil) ?? "/etc/ddbnode/node.json", flags: CommandLineFlags(), environment: .current).get()
+    }
+
+    var serverProgram: String? { node?.database.serverProgramPath }
+
     func run(_ body: (Repository, Terminal) throws -> Void) throws {
-        let file = configPath(nil) ?? "/etc/ddbnode/node.json"
-        var settings = (try? NodeSettings.load(file: file, flags: CommandLineFlags(), environment: .current).get().backup) ?? BackupSettings()
+        var settings = node?.backup ?? BackupSettings()
         // The node's key and credentials belong to its own repository.
         if let repository, repository.split(separator: "/") != settings.repository?.split(separator: "/") { settings = BackupSettings() }
         (settings.repository, settings.keyFile, settings.endpoint) = (
@@ -167,7 +173,8 @@ struct BackupCommand: ParsableCommand {
                 let plan = try RestorePlan(repository, target: .latest, history: history)
                 let work = "\(parent)/ddbnode-verify-\(History.makeID())"
                 removeAtExit(work)
-                let (restored, count) = try RestoredDatabase.drill(plan, work: work, progress: terminal.progress)
+                let (restored, count) = try RestoredDatabase.drill(
+                    plan, work: work, program: self.repository.serverProgram, progress: terminal.progress)
                 terminal.result(
                     ["History \(plan.history.id) was restored to \(restored.position) (\(restored.time.text)), and its \(count) tables are sound."],
                     json: .object(restored.fields + [("tables", .number(count))]))
@@ -192,7 +199,7 @@ struct RestoreCommand: ParsableCommand {
             guard ((try? FileIO.entryNames(in: data)) ?? []).allSatisfy(["lost+found", "restoring"].contains) else {
                 throw CommandFailure("\(data) is not empty, and nothing was changed; give another directory with --data")
             }
-            let restored = try RestoredDatabase(plan, work: data + "/restoring", progress: terminal.progress)
+            let restored = try RestoredDatabase(plan, work: data + "/restoring", program: self.repository.serverProgram, progress: terminal.progress)
             try restored.install(inDataDirectory: data)
             if geteuid() == 0, getpwnam("ddbnode") != nil { Subprocess.run(["chown", "-R", "ddbnode:", "--", data], seconds: 3600) }
             let options =

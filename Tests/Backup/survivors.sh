@@ -14,6 +14,21 @@ gtid=$(status_of 1 applied)
 new -e 'INSERT INTO d.t VALUES (4)'
 eventually 30 is_archived
 
+say "a failed base backup is repeated, but not from the master, and is forgotten after a change of master"
+bases=$(echo "$DDBNODE_BACKUP_REPOSITORY"/*/*/base)
+fail_base() { mv "$bases" bases && touch "$bases" && refuse 'Not a directory' ddbnode backup create "$node"; }
+repair() { rm "$bases" && mv bases "$bases"; }
+fail_base
+if sed '1,/a base backup is complete/d' node1.log | grep 'receiving a snapshot.*the master'; then fail "the master provided a snapshot"; fi
+repair
+eventually 60 ddbnode status "$node"
+fail_base
+eventually 60 ddbnode console "$work/node1" -e '.switchover 2'
+repair
+eventually 60 ddbnode console "$work/node2" -e '.switchover 1'
+await_health
+eventually 30 is_archived
+
 say "a wrong key"
 (umask 077 && openssl rand -hex 32 >other.key)
 refuse 'has another key' ddbnode restore --repository "$DDBNODE_BACKUP_REPOSITORY" --key-file other.key --data partial

@@ -5,10 +5,23 @@
 source "$(dirname "$0")/support.sh"
 
 use_key
-(umask 077 && echo '{"database": {"options": {"lower_case_table_names": "1", "collation_server": "latin1_german1_ci", "skip_host_cache": "ON"}}}' >node.json)
-ddbnode --config node.json --role master --listen "$node" --data "$work/node1" --no-console >node1.log 2>&1 &
-pids[1]=$!
-eventually 60 has_base
+# A scratch server must use the node's program, and none of the running server's files.
+printf '#!/bin/sh\necho "$*" >>%s/starts\nexec %s "$@"\n' "$work" "$(PATH=$PATH:/usr/sbin command -v mariadbd)" >server && chmod +x server
+mkdir redo
+# usage: run_node OPTIONS
+run_node() {
+    (umask 077 && cat >node.json) <<JSON
+{"database": {"program": "$work/server", "options": {"lower_case_table_names": "1", "collation_server": "latin1_german1_ci", "skip_host_cache": "ON"$1}}}
+JSON
+    ddbnode --config node.json --role master --listen "$node" --data "$work/node1" --no-console >>node1.log 2>&1 &
+    pids[1]=$!
+    eventually 60 new -e 'DO 1'
+    eventually 60 has_base
+}
+run_node ''
+stop TERM 1
+mv node1/mariadb/ib_logfile0 redo
+run_node ", \"innodb_log_group_home_dir\": \"$work/redo\", \"innodb_temp_data_file_path\": \"../../redo/ibtmp1:12M:autoextend\""
 new <<'SQL'
 CREATE DATABASE Shop; USE shop;
 CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s), name VARCHAR(9)); INSERT INTO numbered (name) VALUES ('größer');
@@ -27,4 +40,5 @@ before=$(new shop -e "$contents")
 new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
 gtid=$(ddbnode log search "$node" --table SHOP.Numbered --kind drop | awk '/drop/ { print $2 }')
 for table in Numbered derived parted; do ddbnode restore-table "$node" Shop.$table --before-gtid "$gtid" --as shop.$table; done
+expect backup.scratch cat starts
 [ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ"

@@ -24,6 +24,7 @@ struct BackupAccess: Sendable {
     }
 
     var scratchDirectory: String { dataDirectory + "/backup.scratch" }
+    var serverProgram: String? { settings.database.serverProgramPath }
 
     func connect() throws(OperationFailure) -> BlockingConnection {
         guard settings.database.mode == .private else { throw OperationFailure("backups need a private database") }

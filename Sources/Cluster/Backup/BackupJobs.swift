@@ -91,7 +91,7 @@ import SystemIO
             try restore.check(on: live)
             try history.writeState()
             let plan = try RestorePlan(history.repository, target: target, history: values["history"], preferring: history.id)
-            let restored = try RestoredDatabase(plan, work: access.scratchDirectory, progress: job.report)
+            let restored = try RestoredDatabase(plan, work: access.scratchDirectory, program: access.serverProgram, progress: job.report)
             let count = try restore.run(from: restored, to: live) { text in
                 job.report(text)
                 // These batches bypass flow control, so they make way while applications are throttled.
@@ -104,7 +104,7 @@ import SystemIO
     func drill(_ history: History, _ access: BackupAccess, done: @escaping @LoopActor @Sendable (OperationFailure?) -> Void) {
         run(Job(), on: restores, done: done) { () throws(OperationFailure) in
             let plan = try RestorePlan(history.repository, target: .latest, history: history.id)
-            _ = try RestoredDatabase.drill(plan, work: access.scratchDirectory) { _ in }
+            _ = try RestoredDatabase.drill(plan, work: access.scratchDirectory, program: access.serverProgram) { _ in }
             return []
         }
     }

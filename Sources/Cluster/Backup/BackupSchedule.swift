@@ -12,10 +12,11 @@ struct BackupSchedule: Sendable {
 
     private static func seconds(_ interval: String) -> Int? { BackupSettings.milliseconds(in: interval).map { $0 / 1000 } }
 
-    /// Nothing can be restored without a base backup, so the first is taken even without a schedule.
+    /// Nothing can be restored without a base backup, so the first is taken even without a schedule. A failed one is repeated.
     func isBaseDue(_ settings: BackupSettings, at now: Moment) -> Bool {
         // A time far in the future comes from a wrong clock, and must not postpone backups.
         guard now.seconds >= baseRetry.at || baseRetry.at - now.seconds > Self.retrySecondsMax else { return false }
+        guard baseError == nil else { return true }
         return lastBase.map { last in Self.seconds(settings.schedule).map { abs(now.seconds - last.seconds) >= $0 } ?? false } ?? true
     }
 

@@ -48,7 +48,9 @@ package import Telemetry
     /// On a slave, the end of an archive that no longer advances. A master without backup settings cannot report that itself.
     private var stalledAt: Moment?
     private var error: String?
-    private var isBusy: Bool = false, isDrilling: Bool = false, wasMaster: Bool = false
+    private var isBusy: Bool = false, isDrilling: Bool = false
+    /// The value of `masterEpoch` at the last tick. A node can lose and regain the role between two ticks.
+    private var lastMasterEpoch: Epoch?
     /// Whether the archive must start a new history. The file at `newHistoryMarker` records this until that history exists.
     private var wasPromotedByForce: Bool = false
     private var nextReviewMs: Int = 0
@@ -66,14 +68,15 @@ package import Telemetry
     private var isConfigured: Bool { settings.repository != nil && !context.isWitness }
     private var newHistoryMarker: String { context.directory.path + "/backup.new-history" }
     private var isMaster: Bool { delegate.backupDuty == .master || delegate.backupDuty == .pausedMaster }
+    private var masterEpoch: Epoch? { isMaster ? context.directory.state.hardState.epoch : nil }
 
     /// Call this once a second.
     package func tick() {
         guard isConfigured else { return }
-        if isMaster != wasMaster {
+        if masterEpoch != lastMasterEpoch {
             wasPromotedByForce = access(newHistoryMarker, F_OK) == 0
             stopArchiving()
-            (wasMaster, nextReviewMs, error, broken, stalledAt) = (isMaster, 0, nil, nil, nil)
+            (lastMasterEpoch, nextReviewMs, error, broken, stalledAt, schedule) = (masterEpoch, 0, nil, nil, nil, BackupSchedule())
         }
         if archiver != nil || !isMaster { lastArchiving = .now }
         base?.tick()
@@ -115,9 +118,9 @@ package import Telemetry
         _ work: @escaping @Sendable () throws(OperationFailure) -> Value, then next: @escaping @LoopActor @Sendable (Value) -> Void
     ) {
         isBusy = true
-        queue.perform(work) { [self, wasMaster] result in
+        queue.perform(work) { [self, lastMasterEpoch] result in
             isBusy = false
-            guard wasMaster == isMaster else { return }
+            guard lastMasterEpoch == masterEpoch else { return }
             switch result {
             case .failure(let failure): fail(failure.description)
             case .success(let value):

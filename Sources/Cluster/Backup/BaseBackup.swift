@@ -44,7 +44,10 @@ import Snapshots
         } over: { [self] outcome in
             switch outcome {
             case .ready(let position, _): done.take()?(.success(position))
-            case .failed(let reason), .refused(let reason): askNextDonor(after: reason)
+            case .failed(let reason), .refused(let reason):
+                // The repository may be the cause, and then it would hold up the master's commits.
+                if fetch?.receivedBytes != 0 { donors.removeAll { $0.id == context.id } }
+                askNextDonor(after: reason)
             }
         }
     }

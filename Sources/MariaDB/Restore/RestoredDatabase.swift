@@ -23,8 +23,10 @@ package final class RestoredDatabase {
 
     private var datadir: String { work + "/mariadb" }
 
-    /// - Parameter work: is replaced if it exists.
-    package init(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void) throws(OperationFailure) {
+    /// - Parameters:
+    ///   - work: is replaced if it exists.
+    ///   - program: the path of mariadbd, if one is configured.
+    package init(_ plan: RestorePlan, work: String, program: String?, progress: @escaping (String) -> Void) throws(OperationFailure) {
         (self.plan, self.work, self.progress, position, time) = (plan, work, progress, plan.base.position, plan.base.time)
         Subprocess.run(["rm", "-rf", "--", work])
         do throws(SystemError) { try FileIO.createDirectories(datadir, mode: 0o700) } catch {
@@ -33,7 +35,7 @@ package final class RestoredDatabase {
         try requireFreeSpace(in: work, forBytes: plan.base.bytes)
         try unpack()
         try prepare()
-        server = try ScratchServer(datadir: datadir, work: work, options: plan.base.serverOptions)
+        server = try ScratchServer(program: program, datadir: datadir, work: work, options: plan.base.serverOptions)
         let replay = ArchiveReplay(try connect(), work: work, progress: progress)
         position = try replay.run(plan)
         time = replay.time ?? time
@@ -91,10 +93,10 @@ package final class RestoredDatabase {
     }
 
     /// Restores the plan's history and checks its tables, and reads what only its earlier moments need. Returns the number of tables too.
-    package static func drill(_ plan: RestorePlan, work: String, progress: @escaping (String) -> Void) throws(OperationFailure) -> (
+    package static func drill(_ plan: RestorePlan, work: String, program: String?, progress: @escaping (String) -> Void) throws(OperationFailure) -> (
         RestoredDatabase, Int
     ) {
-        let restored = try RestoredDatabase(plan, work: work, progress: progress)
+        let restored = try RestoredDatabase(plan, work: work, program: program, progress: progress)
         let (count, earlier) = (try restored.checkTables(), try plan.history.bases(strictly: true).filter { $0.name != plan.base.name })
         progress("reading the earlier backups")
         for base in earlier { for index in 0..<base.partCount { _ = try plan.history.readPart(index, of: base) } }

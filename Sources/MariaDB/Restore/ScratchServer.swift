@@ -19,7 +19,7 @@ final class ScratchServer {
     private var hasEnded: Bool = false
 
     /// - Parameter work: a private directory for the log and the relay log.
-    init(datadir: String, work: String, options: [String]) throws(OperationFailure) {
+    init(program: String?, datadir: String, work: String, options: [String]) throws(OperationFailure) {
         var template = Array("/tmp/ddbnode-restore-\(String(repeating: "X", count: 6))".utf8CString)
         guard let directory = mkdtemp(&template).map({ String(cString: $0) }), let random = try? Digests.randomHex(16) else {
             throw OperationFailure("\(SystemError("mkdtemp in /tmp"))")
@@ -39,15 +39,20 @@ final class ScratchServer {
             "--innodb-buffer-pool-size=256M", "--innodb-log-file-size=256M", "--innodb-flush-log-at-trx-commit=0",
             "--log-bin-trust-function-creators",
             "--innodb-buffer-pool-load-at-startup=0", "--loose-feedback=OFF",
+            // The options of the backup can name files of a server that is running.
+            "--innodb-data-home-dir=\(datadir)", "--innodb-log-group-home-dir=\(datadir)", "--innodb-undo-directory=\(datadir)",
+            "--aria-log-dir-path=\(datadir)", "--innodb-temp-data-file-path=ibtmp1:12M:autoextend", "--log-tc=\(work)/tc.log",
+            "--log-ddl-recovery=\(work)/ddl_recovery.log", "--general-log=0", "--slow-query-log=0", "--loose-server-audit-logging=0",
         ]
         let log = open(logPath, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         defer { close(log) }
         do throws(SystemError) {
             try writeFile(work + "/account.sql", Array(account.utf8))
             let settings = options.map { $0.dropFirst(2).split(separator: "=", maxSplits: 1, omittingEmptySubsequences: false) }.map {
-                ServerSetting(name: String($0[0]), value: String($0.last ?? ""))
+                let (name, value) = (String($0[0]), String($0.last ?? ""))
+                return ServerSetting(name: name, value: name.hasSuffix("innodb_data_file_path") ? value.replacing(/[^;]*\//, with: "") : value)
             }
-            let words = ["mariadbd", "--no-defaults"] + ServerSetting.arguments(for: settings) + own
+            let words = [program ?? "mariadbd", "--no-defaults"] + ServerSetting.arguments(for: settings) + own
             process = try Subprocess(words + (geteuid() == 0 ? ["--user=root"] : []), output: log)
         } catch {
             rmdir(directory)
