@@ -33,6 +33,17 @@ struct OptionFileTests {
         #expect(try options(Array("[mysqld]\n# gr".utf8) + [0xF6, 0xDF] + Array("er\na = 1\n".utf8)) == ["a=1"])
     }
 
+    @Test(
+        arguments: [
+            ([10, 11], [:], "latin1 -"), ([10, 11], ["character_set_server": "utf8mb4"], "utf8mb4 -"), ([11, 8], [:], "- utf8mb4_uca1400_ai_ci"),
+            ([11, 8], ["character_set_server": "latin1"], "latin1 -"), ([11, 8], ["collation_server": "utf8mb4_bin"], "- utf8mb4_bin"),
+            ([11, 8], ["character_set_collations": "utf8mb4=utf8mb4_bin"], "- utf8mb4_bin"), ([11, 8], ["character_set_collations": ""], "- -"),
+        ] as [([Int], [String: String], String)])
+    func `a server keeps the default collation of its version`(version: [Int], given: [String: String], expected: String) {
+        let options = OptionFile.keepingCharacterSet(given, ofVersion: version)
+        #expect("\(options["character_set_server"] ?? "-") \(options["collation_server"] ?? "-")" == expected)
+    }
+
     @Test func `a line that is no option, and a missing include, are errors`() {
         for text in ["[mysqld]\ntwo words\n", "!include /nonexistent/my.cnf\n"] {
             #expect(throws: (any Error).self) { try options(Array(text.utf8)) }

@@ -7,6 +7,7 @@ runner=()
 if [ "${1:-}" = 11.8 ]; then runner=("$root/scripts/debian13.sh"); fi
 create_source
 old -e "SET gtid_domain_id = 3; INSERT INTO shop.visits VALUES (0, 0); SET GLOBAL gtid_strict_mode = 0, gtid_slave_pos = CONCAT(@@gtid_binlog_pos, ',5-5-5')"
+old -e "CREATE DEFINER = root@'::1' VIEW shop.orphan AS SELECT 1"
 mkdir conf.d
 printf '[client]\nport = 1\n[mysqld]\nlog-bin = old-bin\nmax_connections = 500 # many\n!includedir %s/conf.d\n' "$work" >my.cnf
 printf '[mariadb]\nsql-mode = "ANSI_QUOTES"\nslow_query_log\nskip-host-cache\nno_such_option = 1\n[mysqld-5.5]\nsql-mode = ORACLE\n' >conf.d/50-server.cnf
@@ -23,6 +24,9 @@ before=$(old -e "$accounts")
 if [ ${#runner[@]} -gt 0 ]; then old -e "ALTER USER root@localhost IDENTIFIED BY 'root secret'"; fi
 stop TERM old
 inode=$(stat -c %i old/ibdata1)
+echo /elsewhere/shop/far.ibd >old/shop/far.isl
+refuse 'outside the data directory' "${adopt[@]}"
+rm old/shop/far.isl
 
 if [ ${#runner[@]} -eq 0 ]; then
     "${adopt[@]}" >adopt.log
@@ -48,6 +52,7 @@ if [ ${#runner[@]} -eq 0 ]; then
 fi
 
 "${adopt[@]}" >adopt.log
+expect 'view shop.orphan runs as root@::1' cat adopt.log
 [ "$(stat -c %i node1/mariadb/ibdata1)" = "$inode" ] || fail "the files were copied"
 run_node
 new -uapp -p'app secret' -e "INSERT INTO shop.orders VALUES (1, 1, 'first')"

@@ -15,6 +15,15 @@ package struct Adoption {
         "global_priv", "db", "tables_priv", "columns_priv", "proxies_priv", "roles_mapping", "gtid_slave_pos",
     ]
 
+    /// The objects whose definers a node drops.
+    private static let orphansSQL: String = """
+        SELECT CONCAT(kind, ' ', db, '.', name, ' runs as ', definer) FROM (SELECT 'event' kind, db, name, definer FROM mysql.event \
+        UNION SELECT 'routine', db, name, definer FROM mysql.proc WHERE security_type = 'DEFINER' \
+        UNION SELECT 'trigger', TRIGGER_SCHEMA, TRIGGER_NAME, DEFINER FROM information_schema.TRIGGERS \
+        UNION SELECT 'view', TABLE_SCHEMA, TABLE_NAME, DEFINER FROM information_schema.VIEWS WHERE SECURITY_TYPE = 'DEFINER') objects \
+        WHERE definer IN ('root@127.0.0.1', 'root@::1')
+        """
+
     private let data: String
     private let terminal: Terminal
 
@@ -36,11 +45,7 @@ package struct Adoption {
             settings.options = options
             return if case .rejected(let reasons) = DatabaseOptionCheck(settings) { reasons.joined(separator: "; ") } else { nil }
         }
-        // A node's default is utf8mb4, which MariaDB's own has been only since 11.6.
-        let hasOldDefault = (written ?? installed).lexicographicallyPrecedes([11, 6])
-        if file != nil, hasOldDefault, options["character_set_server"] == nil, options["collation_server"] == nil {
-            options["character_set_server"] = "latin1"
-        }
+        if file != nil { options = OptionFile.keepingCharacterSet(options, ofVersion: written ?? installed) }
         let upgrades = written.map { $0.prefix(2) != installed.prefix(2) } ?? true
         if upgrades {
             let origin = written.map { "MariaDB " + Self.series($0) } ?? "an unknown version"
@@ -79,6 +84,11 @@ package struct Adoption {
             throw CommandFailure("\(datadir) is not a MariaDB data directory, or is not readable; SELECT @@datadir shows the path", .usage)
         }
         guard !Self.isLocked(datadir + "/aria_log_control") else { throw CommandFailure("a server is running on \(datadir); stop it first") }
+        let search = ["find", datadir, "-mindepth", "2", "-maxdepth", "2", "(", "-name", "*.isl", "-o", "-type", "l", ")", "-print", "-quit"]
+        if case (0, let link) = Subprocess.run(search), !link.isEmpty {
+            throw CommandFailure(
+                "\(link) points to a table outside the data directory; create that table again without DATA DIRECTORY, or use ddbnode import")
+        }
         guard !(data + "/").hasPrefix(datadir + "/") else { throw CommandFailure("--data must be outside --datadir", .usage) }
         guard ((try? FileIO.entryNames(in: data)) ?? []).allSatisfy({ $0 == "lost+found" }) else {
             throw CommandFailure("\(data) is not empty, and nothing was changed; give another directory with --data")
@@ -126,7 +136,7 @@ package struct Adoption {
         for name in names where Self.isReplicationFile(name, among: names) { rename("\(database)/\(name)", "\(saved)/files/\(name)") }
     }
 
-    /// Returns a message for each login that the node will refuse.
+    /// Returns a message for each login and object that will stop working.
     private func prepare(_ options: [String: String], upgrades: Bool) throws(CommandFailure) -> [String] {
         terminal.progress(upgrades ? "running mariadb-upgrade" : "checking the files")
         // The upgrade ends with FLUSH PRIVILEGES, after which that server asks for passwords.
@@ -135,13 +145,14 @@ package struct Adoption {
                 try server.run("mariadb-upgrade", "--force", "--skip-write-binlog", "--silent")
             }
         }
-        var rootLogins: [Substring] = []
+        var rootLogins: [Substring] = [], orphans: [Substring] = []
         try OfflineServer.run(on: database, options: options) { server throws(CommandFailure) in
             let sql = """
                 SELECT CONCAT('root@', Host) FROM mysql.global_priv WHERE User = 'root' AND Host IN ('localhost', '127.0.0.1', '::1') \
                 AND JSON_VALUE(Priv, '$.authentication_string') NOT IN ('', 'invalid')
                 """
             rootLogins = try server.run("mariadb", "-Ne", sql).split(separator: "\n")
+            orphans = try server.run("mariadb", "-Ne", Self.orphansSQL).split(separator: "\n")
             guard try server.run("mariadb", "-Ne", "SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = 'ddbnode'").isEmpty else {
                 throw CommandFailure("the server has a database named ddbnode, which is reserved for the node; drop or rename it")
             }
@@ -152,7 +163,7 @@ package struct Adoption {
         }
         return rootLogins.map {
             "The password of \($0) stops working, because the node reserves that account. Give applications that use it an account of their own."
-        }
+        } + orphans.map { "The \($0), an account that the node drops. Create it again with DEFINER=root@localhost." }
     }
 
     /// Returns the instructions for starting the node.

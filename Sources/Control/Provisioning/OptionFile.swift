@@ -54,6 +54,19 @@ struct OptionFile {
         String(text).replacing(/\\([\\'"st])/) { ["s": " ", "t": "\t"][String($0.1)] ?? String($0.1) }
     }
 
+    /// Adds the default character set or collation of a server's version, where it differs from a node's utf8mb4_general_ci.
+    static func keepingCharacterSet(_ options: [String: String], ofVersion version: [Int]) -> [String: String] {
+        var options = options
+        guard options["collation_server"] == nil else { return options }
+        if version.lexicographicallyPrecedes([11, 6]) {
+            options["character_set_server"] = options["character_set_server"] ?? "latin1"
+        } else if (options["character_set_server"] ?? "utf8mb4").lowercased() == "utf8mb4" {
+            let mapping = options["character_set_collations"] ?? "utf8mb4=uca1400_ai_ci"
+            options["collation_server"] = mapping.firstMatch(of: /utf8mb4\s*=\s*(?:utf8mb4_)?(\w+)/).map { "utf8mb4_" + $0.1 }
+        }
+        return options
+    }
+
     subscript(name: String) -> String? { lines.last { $0.option.name == name }?.option.value }
 
     /// Returns the line that keeps database files outside the data directory, if there is one.
