@@ -192,7 +192,7 @@ let product: [Target] = [
         ]),
     module(
         "Sources/MariaDB/Import",
-        ["AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "SystemIO"]),
+        ["AdminAPI", "BinlogFormat", "BlockingClient", "COpenSSL", "CSystem", "ClusterModel", "Digests", "LocalDatabase", "NodeConfig", "SystemIO"]),
     module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase"]),
     module(
         "Sources/MariaDB/Restore",

@@ -30,6 +30,9 @@ old -e "SET gtid_domain_id = 7; USE shop; ALTER TABLE customer ADD email VARCHAR
     CREATE USER u9 IDENTIFIED BY '9'; CREATE ROLE late; GRANT late TO u9; ALTER USER root@localhost IDENTIFIED BY ''; FLUSH PRIVILEGES;
     CREATE TABLE large (id INT PRIMARY KEY, body LONGBLOB); INSERT INTO large SELECT seq, REPEAT(MD5(seq), 3000) FROM seq_1_to_100" >/dev/null
 old -e "DROP USER IF EXISTS ''@localhost; ALTER USER u8 ACCOUNT LOCK"
+old -e 'CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 2 SECOND ON COMPLETION PRESERVE DO INSERT INTO shop.later VALUES (2)'
+has_run() { old -e "SELECT STATUS FROM information_schema.EVENTS WHERE EVENT_NAME = 'once'" | grep DISABLED; }
+eventually 20 has_run
 await_writes 500
 page 3
 stop_writer
@@ -44,6 +47,8 @@ expect 1 new -uroot -p'root secret' -e "SELECT NEXTVAL(shop.invoice) >= $(old -e
 ticks=$(old -e 'SELECT COUNT(*) FROM shop.visits')
 has_ticked() { [ "$(old -e 'SELECT COUNT(*) FROM shop.visits')" -gt "$ticks" ]; }
 eventually 20 has_ticked
+expect 'once' new -uroot -p'root secret' -e "SELECT IF(COUNT(*) = 1, 'once', 'twice') FROM shop.later WHERE id = 2"
+new -uroot -p'root secret' -e 'CREATE EVENT shop.yearly ON SCHEDULE EVERY 1 YEAR DO DO 1'
 ddbnode verify "$work/node1" >/dev/null
 await_health
 
@@ -60,6 +65,7 @@ stop_writer
 require_acknowledged old
 expect 0 old -e 'SELECT @@read_only'
 expect ON old -e 'SELECT @@event_scheduler'
+expect 'never=DISABLED,once=DISABLED,tick=ENABLED,yearly=ENABLED' old -e "SELECT GROUP_CONCAT(name, '=', status ORDER BY name) FROM mysql.event"
 refuse 'refuses writes' new -uapp -p'app secret' -e 'INSERT INTO shop.visits VALUES (1, 1)'
 start_writer $source_port 2000000
 await_writes

@@ -47,6 +47,25 @@ refuse 'votes' import cutover --yes
 import abort --yes >/dev/null
 old -e 'DROP TABLE shop.votes'
 
+say "settings and definers that do not move"
+old -e "SET GLOBAL init_connect = 'SET NAMES utf8mb4', autocommit = 0, sql_safe_updates = 1"
+findings=$(import check "${from[@]}")
+for text in 'init_connect is SET NAMES' 'Set "autocommit": "OFF"' 'Set "sql_safe_updates": "ON"'; do expect "$text" echo "$findings"; done
+old -e "SET GLOBAL init_connect = '', autocommit = 1, sql_safe_updates = 0; CREATE USER IF NOT EXISTS root@'::1';
+    CREATE DEFINER = root@'::1' TRIGGER shop.orphan BEFORE INSERT ON shop.visits FOR EACH ROW DO 1"
+refuse 'runs as root@::1' import check "${from[@]}"
+old -e 'DROP TRIGGER shop.orphan'
+
+say "a generated column that depends on the time zone, and a view that is left out"
+old -e "SET GLOBAL time_zone = '+05:00'; SET time_zone = '+05:00'; CREATE TABLE shop.days (at TIMESTAMP, day DATE AS (DATE(at)) STORED);
+    INSERT INTO shop.days (at) VALUES ('2020-01-02 01:00'); CREATE TABLE shop.gone (i INT); CREATE VIEW shop.stale AS SELECT i FROM shop.gone; DROP TABLE shop.gone"
+notes=$(import start "${from[@]}")
+for text in 'computed again in UTC' 'stale` was left out'; do expect "$text" echo "$notes"; done
+old -e 'DROP VIEW shop.stale'
+refuse 'days` differ' import cutover --yes
+import abort --yes >/dev/null
+old -e 'DROP TABLE shop.days; SET GLOBAL time_zone = SYSTEM'
+
 say "a write that bypasses the binlog"
 import start "${from[@]}" >/dev/null
 old -e 'SET sql_log_bin = 0; UPDATE shop.counter SET value = 5'

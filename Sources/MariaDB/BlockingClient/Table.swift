@@ -29,6 +29,8 @@ package struct Table: Equatable, Sendable {
     package var columns: [Column] = []
     /// The start and end columns of a system-versioned table.
     package var period: [Column] = []
+    /// The stored generated columns whose values can depend on the session's time zone. A copy computes them again in UTC.
+    package var zonedColumns: [Column] = []
     package var hasKey: Bool = false
     /// These are the server's estimates.
     package var rowCount: Int = 0, bytes: Int = 0
@@ -39,7 +41,7 @@ package struct Table: Equatable, Sendable {
     /// The result is the number of rows and a sum of their hashes, which depends neither on their order nor on the engine.
     package var checksumSQL: String {
         let members = columns.filter { ["enum", "set"].contains($0.type) }.map { Quoting.identifier($0.name) }
-        let hashes = ["''"] + (columns.map(\.expression) + members).map { "COALESCE(CRC32(CAST(\($0) AS BINARY)), 'n')" }
+        let hashes = ["''"] + ((columns + zonedColumns).map(\.expression) + members).map { "COALESCE(CRC32(CAST(\($0) AS BINARY)), 'n')" }
         return "SELECT COUNT(*), SUM(CRC32(CONCAT_WS(',', \(hashes.joined(separator: ", "))))) FROM \(quotedName)"
     }
 
@@ -62,12 +64,16 @@ package struct Table: Equatable, Sendable {
         }
         let tables = try rows(
             "ENGINE, TABLE_TYPE, TABLE_ROWS, DATA_LENGTH + INDEX_LENGTH", of: "TABLES", "AND TABLE_TYPE NOT IN ('VIEW', 'SEQUENCE')")
-        let columns = try rows("COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION, COLUMN_KEY", of: "COLUMNS", "ORDER BY ORDINAL_POSITION")
+        let columns = try rows("COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION, COLUMN_KEY, EXTRA", of: "COLUMNS", "ORDER BY ORDINAL_POSITION")
         return tables.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map { name, found in
             var table = Table(database: name[0], name: name[1], engine: found[0][0])
             (table.rowCount, table.bytes) = (Int(found[0][2]) ?? 0, Int(found[0][3]) ?? 0)
             let own = columns[name] ?? []
             table.columns = own.filter { $0[2].isEmpty }.map { Column(name: $0[0], type: $0[1]) }
+            let zonedTerms = own.filter { $0[1] == "timestamp" }.map { Quoting.identifier($0[0]) } + ["unix_timestamp(", "from_unixtime("]
+            table.zonedColumns = own.filter { row in row[4].contains("STORED GENERATED") && zonedTerms.contains { row[2].contains($0) } }.map {
+                Column(name: $0[0], type: $0[1])
+            }
             table.hasKey = own.contains { $0[3] == "PRI" }
             if found[0][1] == "SYSTEM VERSIONED" {
                 table.period = [("ROW START", "row_start"), ("ROW END", "row_end")].map { expression, implicitName in

@@ -206,8 +206,11 @@ final class ImportDriver {
         try ReverseReplication.drain(source, from: record.connection)
         // The source may have been read-only before the cutover too.
         let restore = record.list(.restore) + ["SET GLOBAL read_only=OFF"]
-        let note = "Remove the options from the source's my.cnf that you added after the cutover, above all read_only."
-        try record.commit([.phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore), .notes: ImportRecord.encode([note])])
+        var notes = ["Remove the options from the source's my.cnf that you added after the cutover, above all read_only."]
+        do throws(OperationFailure) { try Cutover.copyEventStatuses(from: record.connection, to: source) } catch {
+            notes.append("The source's events may differ from the cluster's in their statuses (\(error)); check them with SHOW EVENTS.")
+        }
+        try record.commit([.phase: ImportPhase.reverted.rawValue, .restore: ImportRecord.encode(restore), .notes: ImportRecord.encode(notes)])
         try work(record)
     }
 

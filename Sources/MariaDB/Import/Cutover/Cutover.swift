@@ -74,6 +74,7 @@ struct Cutover {
         let state = try Self.binlogState(of: source)
         try catchUp(source)
         try comparison?.run()
+        if source.isMariaDB { try Self.copyEventStatuses(from: source, to: record.connection) }
         try replication?.start()
         // A client that ignores read_only gets some time to show itself.
         pause(milliseconds: 100)
@@ -107,6 +108,12 @@ struct Cutover {
     private static func persistenceNote(reverse: Bool) -> String {
         let options = ["read_only=ON", "event_scheduler=OFF"] + (reverse ? ReverseReplication.settings.map { "\($0)=\($1)" } : [])
         return "Before the source restarts, add these options to its my.cnf: \(options.joined(separator: ", "))."
+    }
+
+    /// The binlog does not say that a one-time event has run, and a replica disables every event that it receives.
+    static func copyEventStatuses(from origin: BlockingConnection, to server: BlockingConnection) throws(OperationFailure) {
+        let statements = EventStatuses.copyingSQL(from: try origin.rows(EventStatuses.localSQL), to: try server.rows(EventStatuses.localSQL))
+        for sql in statements { try server.run(sql) }
     }
 
     /// The result changes with every transaction that the source logs.

@@ -11,6 +11,9 @@ struct DefinitionApplier {
     /// An object exists already, or is gone already.
     private static let repetitionErrors: Set<UInt32> = [1007, 1008, 1050, 1051, 1304, 1305, 1359, 1360, 1537, 1539, 4091, 4092]
 
+    /// An event or a view is missing. The copy leaves out views that cannot be created, and the cluster drops an event that has expired.
+    private static let absenceErrors: Set<UInt32> = [1539, 4092]
+
     let cluster: TargetCluster
     let record: ImportRecord
     let format: [UInt8]
@@ -23,7 +26,8 @@ struct DefinitionApplier {
         let isRepeated = earlier.first == key
         if !isRepeated { try record.commit([.pendingStatement: ImportRecord.encode([key, fingerprint])]) }
         if !isRepeated || earlier.last == fingerprint {
-            do throws(OperationFailure) { try run(statement) } catch  where !isRepeated || !Self.repetitionErrors.contains(error.number) {
+            let harmless = isRepeated ? Self.repetitionErrors : Self.absenceErrors
+            do throws(OperationFailure) { try run(statement) } catch  where !harmless.contains(error.number) {
                 if error.isTransient { throw error }
                 // The statement has certainly not run, so its next attempt must fail in the same way.
                 if !isRepeated { try record.commit([.pendingStatement: ""]) }

@@ -1,6 +1,7 @@
 import BlockingClient
 import ClusterModel
 import Glibc
+import NodeConfig
 
 /// Lists everything that would hinder an import, each with its fix. It changes nothing.
 struct SourceCheck {
@@ -16,7 +17,7 @@ struct SourceCheck {
     /// These variables affect applications too, but only a node's configuration can set them.
     private static let configuredVariables: [String] = [
         "div_precision_increment", "default_week_format", "innodb_default_row_format", "innodb_ft_min_token_size", "innodb_page_size",
-        "innodb_strict_mode", "innodb_autoinc_lock_mode", "auto_increment_increment",
+        "innodb_strict_mode", "innodb_autoinc_lock_mode", "auto_increment_increment", "autocommit", "init_connect", "completion_type",
     ]
     private static let listedMax: Int = 50
 
@@ -38,7 +39,8 @@ struct SourceCheck {
         if source.isMariaDB { try checkBinlog() }
         try checkTables(cluster)
         if mayRead { try checkAccounts() }
-        checkSettings()
+        try checkDefiners()
+        try checkSettings()
         try checkTarget()
     }
 
@@ -132,6 +134,7 @@ struct SourceCheck {
     private mutating func checkTables(_ cluster: TargetCluster) throws(OperationFailure) {
         let tables = try Table.all(on: source)
         let lockedMiB = tables.filter { !$0.isTransactional }.reduce(0) { $0 + $1.bytes } >> 20 + 1
+        let zone = variables[variables["time_zone"] == "SYSTEM" ? "system_time_zone" : "time_zone"]
         for table in tables {
             let (name, toInnoDB) = (table.quotedName, "ALTER TABLE \(table.quotedName) ENGINE=InnoDB;")
             if Definition.convertedEngines.contains(table.engine) {
@@ -145,6 +148,12 @@ struct SourceCheck {
                 add(
                     .warning, "table-without-key", "The table \(name) has no primary key, so each changed row costs a scan.",
                     "ALTER TABLE \(name) ADD ddb_row_id BIGINT UNSIGNED INVISIBLE AUTO_INCREMENT PRIMARY KEY;")
+            }
+            for column in table.zonedColumns where !["UTC", "+00:00"].contains(zone) {
+                add(
+                    .warning, "generated-column",
+                    "The column \(name).\(Quoting.identifier(column.name)) is computed again in UTC. If a value changes, the cutover fails.",
+                    "Make it an ordinary column that triggers fill.")
             }
             if table.period.first?.type == "bigint" {
                 add(.obstacle, "versioning", "The table \(name) is versioned by transaction IDs.", "ALTER TABLE \(name) DROP SYSTEM VERSIONING;")
@@ -232,17 +241,54 @@ struct SourceCheck {
         }
     }
 
-    private mutating func checkSettings() {
+    /// An object whose definer is left out is imported without an error, and fails only when it is used.
+    private mutating func checkDefiners() throws(OperationFailure) {
+        func name(_ account: Account) -> String { account.user + "@" + account.host }
+        let reserved = ((try? Account.list(on: source)) ?? []).filter(\.isReserved)
+        let missing = Set(reserved.map(name)).subtracting(try Account.list(on: target).map(name))
+        let queries = [
+            ("trigger", "TRIGGER_SCHEMA", "TRIGGER_NAME", "TRIGGERS", "TRUE"), ("event", "EVENT_SCHEMA", "EVENT_NAME", "EVENTS", "TRUE"),
+            ("routine", "ROUTINE_SCHEMA", "ROUTINE_NAME", "ROUTINES", "SECURITY_TYPE = 'DEFINER'"),
+            ("view", "TABLE_SCHEMA", "TABLE_NAME", "VIEWS", "SECURITY_TYPE = 'DEFINER'"),
+        ]
+        for (kind, database, object, view, condition) in queries {
+            let sql = "SELECT \(database), \(object), DEFINER FROM information_schema.\(view) WHERE \(Table.isImported(database)) AND \(condition)"
+            for row in try source.rows(sql) where missing.contains(row[2]) {
+                add(
+                    .obstacle, "definer",
+                    "The \(kind) \(Quoting.identifier(row[0])).\(Quoting.identifier(row[1])) runs as \(row[2]), an account that is not imported.",
+                    "Create it again with DEFINER=root@localhost, or with an account of the application.")
+            }
+        }
+    }
+
+    /// Returns the other defaults of sessions that the source's operator has set, and that a node accepts as options.
+    private func changedSessionDefaults() throws(OperationFailure) -> [String] {
+        let covered = Self.copiedVariables + Self.configuredVariables + ["max_allowed_packet", "transaction_isolation"]
+        return try source.column(
+            """
+            SELECT LOWER(VARIABLE_NAME) FROM information_schema.SYSTEM_VARIABLES WHERE VARIABLE_SCOPE = 'SESSION' \
+            AND GLOBAL_VALUE_ORIGIN IN ('SQL', 'CONFIG', 'COMMAND-LINE') AND COMMAND_LINE_ARGUMENT IS NOT NULL ORDER BY 1
+            """
+        ).filter { !covered.contains($0) && targetVariables[$0] != nil && refusal(of: $0) == nil }
+    }
+
+    private func refusal(of name: String) -> String? { OptionRules.refusal(of: DatabaseOption(name: name, value: variables[name] ?? ""))?.advice }
+
+    private mutating func checkSettings() throws(OperationFailure) {
         func option(_ name: String) -> String { "Set \"\(name)\": \"\(variables[name] ?? "")\" in database.options on all nodes" }
         func difference(_ name: String) -> String {
-            "The source's \(name) is \(variables[name] ?? ""), and the cluster's is \(targetVariables[name] ?? "")."
+            let values = [variables[name] ?? "", targetVariables[name] ?? ""].map { $0.isEmpty ? "empty" : $0 }
+            return "The source's \(name) is \(values[0]), and the cluster's is \(values[1])."
         }
         if variables["lower_case_table_names"] != targetVariables["lower_case_table_names"] {
             add(.obstacle, "setting", difference("lower_case_table_names"), option("lower_case_table_names") + " of a new cluster.")
         }
         let isLarger = Int(variables["max_allowed_packet"] ?? "") ?? 0 > Int(targetVariables["max_allowed_packet"] ?? "") ?? 0
-        let differing = source.isMariaDB ? Self.configuredVariables.filter { variables[$0] != targetVariables[$0] } : []
-        for name in differing + (isLarger ? ["max_allowed_packet"] : []) { add(.warning, "setting", difference(name), option(name) + ".") }
+        let compared = source.isMariaDB ? Self.configuredVariables + (try changedSessionDefaults()) : ["autocommit", "init_connect"]
+        for name in compared.filter({ variables[$0] != targetVariables[$0] }) + (isLarger ? ["max_allowed_packet"] : []) {
+            add(.warning, "setting", difference(name), refusal(of: name).map { "A node refuses that option, because \($0)." } ?? option(name) + ".")
+        }
         if variables["time_zone"] == "SYSTEM", variables["system_time_zone"] != targetVariables["system_time_zone"] {
             add(.warning, "setting", difference("system_time_zone"), "Give the nodes' machines the source's time zone.")
         }

@@ -4,7 +4,7 @@ import ClusterModel
 ///
 /// A slave marks every replicated event as SLAVESIDE_DISABLED, whether it was enabled or not. The master therefore records the statuses, and a
 /// new master restores them.
-struct EventStatuses {
+package struct EventStatuses {
     private struct Name: Hashable {
         let database: String
         let event: String
@@ -21,7 +21,7 @@ struct EventStatuses {
         let context: String
     }
 
-    static let localSQL: String = """
+    package static let localSQL: String = """
         SELECT db, name, IF(status = 'SLAVESIDE_DISABLED' AND originator <> @@GLOBAL.server_id, NULL, status = 'ENABLED'), definer, \
         CONCAT_WS(', ', CONCAT('modified=', QUOTE(modified)), CONCAT('character_set_client=', QUOTE(character_set_client)), \
         CONCAT('collation_connection=', QUOTE(collation_connection)), CONCAT('db_collation=', QUOTE(db_collation))), \
@@ -54,6 +54,12 @@ struct EventStatuses {
                 "UPDATE mysql.event SET \(event.context) WHERE \(Self.condition(event.name))",
             ].map { "SET STATEMENT sql_log_bin=0 FOR " + $0 }
         }
+    }
+
+    /// The statements that give one server's events the statuses that they have on another. The rows are of `localSQL`, with NULL as empty text.
+    package static func copyingSQL(from origin: [[String]], to local: [[String]]) -> [String] {
+        EventStatuses(local: local.map { $0.dropLast().map { $0.isEmpty ? nil : $0 } + ["0"] }, recorded: origin.filter { !$0[2].isEmpty })
+            .restoringSQL
     }
 
     /// The statements that bring the record up to date.
