@@ -27,6 +27,8 @@ CREATE DATABASE Shop; USE shop;
 CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s), name VARCHAR(9)); INSERT INTO numbered (name) VALUES ('größer');
 CREATE TABLE derived (id INT PRIMARY KEY, hidden INT INVISIBLE DEFAULT 7, twice INT AS (2 * id) STORED, body TEXT, p POINT, FULLTEXT (body), CHECK (id > 0));
 INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
+SET time_zone = '+05:00';
+CREATE TABLE days (at TIMESTAMP, day DATE AS (DATE(at)) STORED); INSERT INTO days (at) VALUES ('2020-01-02 01:00');
 CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
 INSERT INTO parted VALUES (1, 1.2345678, 5), (2, 0, 0); UPDATE parted SET b = 1 WHERE id = 2;
 SQL
@@ -35,10 +37,10 @@ new -e 'CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; INSER
 ddbnode backup create "$node" >/dev/null
 new -e 'UPDATE shop.cache SET v = 2'
 expect 'base backup of' env DDBNODE_CONFIG=node.json DDBNODE_ROLE=master ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY/"
-contents='SELECT * FROM numbered; SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'
+contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'
 before=$(new shop -e "$contents")
 new --comments -e '/*!40000 DROP DATABASE IF EXISTS Shop */'
 gtid=$(ddbnode log search "$node" --table SHOP.Numbered --kind drop | awk '/drop/ { print $2 }')
-for table in Numbered derived parted; do ddbnode restore-table "$node" Shop.$table --before-gtid "$gtid" --as shop.$table; done
+for table in Numbered derived parted days; do ddbnode restore-table "$node" Shop.$table --before-gtid "$gtid" --as shop.$table; done
 expect backup.scratch cat starts
 [ "$(new shop -e "$contents")" = "$before" ] || fail "the tables differ"

@@ -38,9 +38,11 @@ package struct TableRestore: Sendable {
     {
         let scratch = try restored.connect()
         let name = try scratch.value("SELECT @@lower_case_table_names") == "0" ? original : original.map { $0.lowercased() }
-        guard let table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == name }) else {
+        guard var table = try Table.all(on: scratch).first(where: { [$0.database, $0.name] == name }) else {
             throw OperationFailure("\(Self.quoted(original)) did not exist at \(restored.position), or was a view or a sequence")
         }
+        // The copy computes these columns again, so they are not compared.
+        table.zonedColumns = []
         guard Self.storingEngines.contains(table.engine) else {
             throw OperationFailure("a backup does not have the rows of \(Self.quoted(original)), whose engine is \(table.engine)")
         }
