@@ -9,7 +9,8 @@ usage() {
 usage: scripts/migration.sh [part ...]
 
   manual       every command of Docs/Migration.md, under a writer
-  refusals     wrong passwords, obstacles, purged binlogs, privileged writers and failed cutovers
+  manual-least the same, with only the privileges that the check asks for
+refusals     wrong passwords, obstacles, purged binlogs, privileged writers and failed cutovers
   faults       kills of the source, the master and slaves during the copy and while the cluster follows
   disks        a disk that is too small, or fills during the copy; needs root
   adopt        an adoption, its undo, and slaves that join
@@ -24,7 +25,7 @@ to test instead of building one.
 TEXT
 }
 
-all=(manual refusals faults disks adopt galera mysql manual-11.8 adopt-11.8)
+all=(manual manual-least refusals faults disks adopt galera mysql manual-11.8 adopt-11.8)
 for part in "$@"; do
     case $part in -h | --help) usage; exit 0 ;; esac
     [[ " ${all[*]} " == *" $part "* || $part =~ ^speed(-[0-9]+)?$ ]] || { printf 'migration.sh: there is no part %s\n\n' "$part" >&2; usage >&2; exit 2; }

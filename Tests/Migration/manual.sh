@@ -15,9 +15,15 @@ page() {
 export DDBNODE_AUTHENTICATION=accounts WRITES=500
 if [ "${1:-}" = 11.8 ]; then source_runner=("$root/scripts/debian13.sh"); fi
 create_source
+if [ "${1:-}" = least ]; then
+    # The account gets only the privileges that the check asks for.
+    old -e 'REVOKE ALL ON *.* FROM mover'
+    start_cluster
+    { ddbnode import check "$work/node2" "${from[@]}" || true; } | grep -o 'GRANT .* TO .*;' | old
+fi
 mariadb-tzinfo-to-sql /usr/share/zoneinfo/Europe/Berlin Europe/Berlin | old mysql
 old -e "SET GLOBAL event_scheduler = ON, time_zone = 'Europe/Berlin'"
-start_cluster
+[ -n "${pids[1]:-}" ] || start_cluster
 start_writer $source_port 1
 await_writes
 page 1

@@ -113,6 +113,8 @@ struct Cutover {
     /// The binlog does not say that a one-time event has run, and a replica disables every event that it receives.
     static func copyEventStatuses(from origin: BlockingConnection, to server: BlockingConnection) throws(OperationFailure) {
         let statements = EventStatuses.copyingSQL(from: try origin.rows(EventStatuses.localSQL), to: try server.rows(EventStatuses.localSQL))
+        // Without this privilege, an event would be changed only in part.
+        if !statements.isEmpty { try server.run("SET STATEMENT sql_log_bin=0 FOR UPDATE mysql.event SET name = name WHERE FALSE") }
         for sql in statements { try server.run(sql) }
     }
 

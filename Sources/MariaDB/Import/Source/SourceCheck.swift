@@ -63,6 +63,7 @@ struct SourceCheck {
             (.obstacle, "the copy", ["SELECT", "SHOW VIEW", "TRIGGER", "EVENT", "LOCK TABLES"]),
             (.obstacle, "following", source.isMariaDB ? ["REPLICATION SLAVE", "BINLOG MONITOR"] : []),
             (.warning, "the cutover", source.isMariaDB ? ["SUPER", "READ_ONLY ADMIN", "PROCESS"] : ["SUPER"]),
+            (.warning, "the events after a revert", source.isMariaDB ? ["UPDATE", "SET USER"] : []),
             (.warning, "cutover --reverse", source.isMariaDB ? ["RELOAD", "REPLICATION SLAVE ADMIN", "SLAVE MONITOR", "BINLOG ADMIN"] : []),
         ]
         for (severity, purpose, names) in needs where !held.contains("ALL PRIVILEGES") {
