@@ -15,7 +15,8 @@ The default tiers:
   faults    scripts/faults.sh, short: a cluster under faults, and a check of all that clients were told
 
 --all adds:
-  long      the slower suites of cluster tests, such as snapshots, rebuilds, witnesses, failovers with a backlog, TLS, HTTP and the manual's examples
+  long      the slower suites of cluster tests, such as snapshots, rebuilds, witnesses, failovers with a backlog, TLS, HTTP and the manual's examples;
+            and that the simulator notices each rule that is broken on purpose
   suite     scripts/suite.sh, short: some of MariaDB's own test files on a cluster and on a plain server, which must answer alike
   drivers   scripts/compatibility.sh, short: some tests of Python's frameworks and of MariaDB's client library, through nodes and straight at a server
   capture   scripts/capture.sh: nothing can be read in the traffic of a busy cluster; needs root
@@ -36,7 +37,7 @@ TEXT
 
 pure='AdministrationTests|BackupTests|ImportTests|CompatibilityTests|ArchitectureTests|ClusterModelTests|StatementGateTests|SessionMachineTests|BinlogFormatTests|MySQLProtocolTests|TextProtocolTests|ReplicationTests|ConsensusTests|TableChecksumsTests|NodeConfigTests|ConsoleTests|LoadGeneratorTests|CampaignTests|SuiteTests|MySQLFrontEndTests|TLSTests|HTTPProtocolTests|TelemetryTests'
 database='DigestsTests|EventLoopTests|MariaDBServerTests|MariaDBConnectorTests|NodeLoggingTests|StorageTests|PeerTransportTests|SnapshotsTests|SlaveTests|MasterTests|SessionRuntimeTests|LocalDatabaseTests'
-long='Absences|AdminCommands|Aftermaths|Bootstrapping|BoundedFailover|ConsolesByFolder|Damages|Detours|Differential|Encryption|ExistingData|ExternalDatabasesFilled|Gaps|Guessing|HostileDrivers|LastStatements|Leaks|Limits|Losses|Manual|MemoryTables|Moves|Operators|OutcomesOfFaults|Plugins|Rebuilds|Repetition|Rights|ServerSettings|SlowLinks|Snapshots|SnapshotsOfSlaves|Strangers|Successions|Troubles|UnfitMasters|Verifying|Watches|Web|Witness'
+long='Absences|AdminCommands|Aftermaths|Bootstrapping|BoundedFailover|ConsolesByFolder|Damages|Detours|Differential|Encryption|ExistingData|ExternalDatabasesFilled|Founding|Gaps|Guessing|HostileDrivers|LastStatements|Leaks|Limits|Losses|Manual|MemoryTables|Moves|Operators|OutcomesOfFaults|Plugins|Rebuilds|Repetition|Rights|Scripts|ServerSettings|SessionStates|SlowLinks|Snapshots|SnapshotsOfSlaves|StatementReplication|Strangers|Successions|Troubles|UnfitMasters|Verifying|Watches|Web|Witness'
 
 # Shell and Python files that are newer than these checks. scripts/lint-exempt.txt lists the older ones.
 lint_scripts() {
@@ -144,7 +145,9 @@ part() {
         release-?) cluster "$1" "" env DDBNODE="$binary" ;;
         11.8-cluster-?) cluster "$1" "" scripts/debian13.sh env -u DDBNODE ;;
         11.8-database) run "$1" "^($database)\\." scripts/debian13.sh ;;
-        pure | database) run "$1" "^(${!1})\\." ;;
+        pure) run pure "^($pure)\\.(?!BrokenRuleTests)" ;;
+        long-rules) run long-rules '\.BrokenRuleTests' ;;
+        database) run database "^($database)\\." ;;
         upgrade) report upgrade 4 ;;
         backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/$1.sh" ;;
         deployment) say "== deployment"; scripts/deployment.sh ;;
@@ -216,10 +219,10 @@ tiers=${tiers:-$default}
 wants() { [[ " $tiers " == *" $1 "* ]]; }
 # The longest first.
 parts=()
-if wants long; then parts+=(long-{1,2,3}); fi
+if wants long; then parts+=(long-{1,2,3} long-rules); fi
 if wants cluster; then parts+=("$server"cluster-{2,1}); fi
-if wants database; then parts+=("$server"database); fi
 if wants pure; then parts+=(pure); fi
+if wants database; then parts+=("$server"database); fi
 if wants cluster; then parts+=("$server"cluster-3); fi
 for name in faults upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
 if wants 11.8; then parts+=(11.8-cluster-{1,2,3} 11.8-database); fi
