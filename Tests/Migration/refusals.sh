@@ -40,6 +40,20 @@ for text in mysql.notes 'database ddbnode was left out'; do expect "$text" echo 
 import abort --yes >/dev/null
 old -e 'DROP TABLE mysql.notes; DROP DATABASE ddbnode'
 
+say "a start while the last import is being aborted"
+import start "${from[@]}" >/dev/null
+stored 1 -e 'BEGIN; SELECT * FROM shop.counter; DO SLEEP(120)' >/dev/null 2>&1 &
+eventually 10 sh -c "mariadb --no-defaults -S node1/mariadb.sock -uroot -e 'SHOW PROCESSLIST' | grep 'User sleep'"
+import abort --yes >/dev/null 2>&1 &
+aborter=$!
+eventually 10 sh -c "ddbnode import status $node | grep aborting"
+refuse 'still being aborted' import start "${from[@]}"
+stored 1 -e "KILL $(stored 1 -e "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'")"
+expect following import start "${from[@]}"
+# That command may have missed the short time without an import.
+wait "$aborter" || true
+import abort --yes >/dev/null
+
 say "a definition that the server cannot print"
 old -e "CREATE TABLE shop.votes (vote ENUM('👍', '👎') COLLATE utf8mb4_bin); INSERT INTO shop.votes VALUES ('👎')"
 expect 'such as emoji' import start "${from[@]}"

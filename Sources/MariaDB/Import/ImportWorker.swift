@@ -82,6 +82,13 @@ package struct ImportWorker: Sendable {
     }
 
     private func start(_ values: [String: String], _ phase: ImportPhase) throws(OperationFailure) -> [[String]] {
+        guard phase != .aborting else {
+            for _ in 0..<400 where try loadedPhase() == .aborting { pause(milliseconds: 50) }
+            guard case let next = try loadedPhase(), next != .aborting else {
+                throw OperationFailure("the last import is still being aborted (\(status["error"] ?? "its tables are being dropped")); try again")
+            }
+            return try start(values, next)
+        }
         guard phase.isActive else {
             let result = try check(values)
             if !result.hasObstacle { try submit(.start, values) }
