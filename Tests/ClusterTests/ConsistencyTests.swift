@@ -5,9 +5,9 @@ import Testing
 extension WholeClusters {
     /// What reads promise.
     @Suite struct Consistency {
-        private func run(_ body: (Cluster, Client) throws -> Void) throws {
+        private func run(acks: String = #""majority""#, _ body: (Cluster, Client) throws -> Void) throws {
             let settings = [
-                "replication": #"{"ackTimeoutMs": 1500}"#, "session": #"{"readYourWritesMs": 1500}"#,
+                "replication": #"{"ackTimeoutMs": 1500, "acks": \#(acks)}"#, "session": #"{"readYourWritesMs": 1500}"#,
                 "failover": #"{"mode": "manual", "clientWaitMs": 0}"#,
             ]
             try Cluster.run(settings) { cluster in
@@ -51,6 +51,28 @@ extension WholeClusters {
                 try slave.root("KILL \(slave.process(running: "SLEEP(60)"))")
                 _ = try locked.value()
                 try waitUntil("it applies") { try sure.run("SELECT COUNT(*) FROM d.t").rows.first?.first == "1" }
+            }
+        }
+
+        @Test(arguments: [#""majority""#, "0"])
+        func `a session on a slave keeps seeing what it read on the master before the master's node knew of the commit`(acks: String) throws {
+            try run(acks: acks) { cluster, _ in
+                let slave = cluster.slave(1)
+                let reader = try slave.connect()
+                // The lock keeps the slave from applying the inserts.
+                let (socket, lock) = (Processes.quoted(slave.socket), "LOCK TABLES d.t READ; SELECT SLEEP(60)")
+                let locked = Background { Processes.shell("mariadb --no-defaults -S \(socket) -uroot -e '\(lock)'").code }
+                try waitUntil("the table is locked") { try slave.root("SHOW PROCESSLIST").contains("SLEEP(60)") }
+                for value in 1...10 {
+                    // The node learns of a commit at the database's socket only by polling.
+                    let written = try cluster.master.root("INSERT INTO d.t VALUES (\(value)); SELECT @@last_gtid")
+                    let seen = try reader.ok("SELECT COUNT(*) FROM d.t FOR UPDATE")
+                    #expect(seen.rows == [["\(value)"]])
+                    #expect(written.split(whereSeparator: \.isWhitespace).last.map(String.init) == seen.fields["gtid"])
+                    #expect(try reader.value("SELECT COUNT(*) FROM d.t") == "\(value)")
+                }
+                try slave.root("KILL \(slave.process(running: "SLEEP(60)"))")
+                _ = try locked.value()
             }
         }
 

@@ -69,6 +69,24 @@ import Testing
         #expect(session.send("SELECT * FROM t") == [.alreadyWritten] && session.runs.last?.location == .local)
     }
 
+    @Test func `after a read on the slave, the master runs a read only when it shows what it has released`() {
+        var slave = SimulatedSession(.slave)
+        slave.send("SELECT * FROM t")
+        slave.machine.state.local.statementEnded()
+        slave.acknowledgedPosition = Position(GTID("0-257-9"))
+        slave.send("SELECT * FROM t")
+        let afterLocalRead = slave.lastOptions
+        slave.send("SELECT * FROM t")
+        #expect(slave.runs.map(\.location) == [.local, .master, .master])
+
+        var master = SimulatedSession(.master)
+        master.releasedPosition = Position(GTID("0-257-9"))
+        #expect(master.send("SELECT * FROM t", options: afterLocalRead).map(\.error?.code) == [.node(.staleRead)])
+        #expect(master.send("SELECT * FROM t", options: slave.lastOptions) == [.alreadyWritten])
+        master.releasedPosition = .start
+        #expect(master.send("SELECT * FROM t", options: afterLocalRead) == [.alreadyWritten])
+    }
+
     @Test func `a session of the master port runs nothing on a slave`() {
         var session = SimulatedSession(.slave, isDriver: true)
         session.machine.state.isBoundToMaster = true

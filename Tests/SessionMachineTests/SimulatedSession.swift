@@ -32,6 +32,8 @@ struct SimulatedSession {
     var fault: Fault?
     /// A write of another session, which this node never applies.
     var acknowledgedPosition = Position.start
+    /// A commit that this master has released, and that its database never shows.
+    var releasedPosition = Position.start
     /// The answers to successive lookups of a lost COMMIT. After the last one, no node can say.
     var outcomes: [TransactionOutcome?] = []
     /// Called with the machine between two steps, to deliver events that do not fit its phase.
@@ -40,6 +42,7 @@ struct SimulatedSession {
     private(set) var replies: [SessionMachine.Reply] = []
     private(set) var request: UInt64 = 0
     private(set) var nowMs = 0
+    private(set) var lastOptions = RunOptions()
     private var local: Connection?
     private var remote: Connection?
 
@@ -52,7 +55,7 @@ struct SimulatedSession {
         var connection = LocalConnection()
         if local != nil { connection.status = .pinned }
         var context = SessionContext(node: node, connection: connection, applied: .start, lastRequest: request, nowMs: nowMs)
-        context.acknowledgedPosition = acknowledgedPosition
+        (context.acknowledgedPosition, context.releasedPosition) = (acknowledgedPosition, releasedPosition)
         return context
     }
 
@@ -62,11 +65,11 @@ struct SimulatedSession {
     mutating func loseMaster() { if remote != nil { _ = forward(machine.state.forwarding.connectionLost(reason: "test")) } }
 
     /// Sends a statement. It starts a new turn unless it is `pipelined` behind the previous one.
-    @discardableResult mutating func send(_ sql: String, pipelined: Bool = false) -> [SessionMachine.Reply] {
+    @discardableResult mutating func send(_ sql: String, pipelined: Bool = false, options: RunOptions = RunOptions()) -> [SessionMachine.Reply] {
         if !pipelined { machine.state.clientTurnBegan() }
         let before = replies.count
         request += 1
-        var pending = machine.statementReceived(Array(sql.utf8), .text, number: request, context)
+        var pending = machine.statementReceived(Array(sql.utf8), .text, number: request, options: options, context)
         for _ in 0..<1000 where !pending.isEmpty { pending += perform(pending.removeFirst()) }
         fault = nil
         return Array(replies[before...])
@@ -92,6 +95,7 @@ struct SimulatedSession {
         case .explainUnavailability: return machine.unavailabilityExplained(nil)
         case .checkSyntax: return machine.syntaxChecked(serverError: nil, .succeeded(), before)
         case .execute(let execution):
+            lastOptions = execution.options
             let client = ForwardingMachine.ClientSettings(machine.state, hasAccount: false)
             let outcome =
                 execution.location == .local ? runLocally(execution.statement) : forward(machine.state.forwarding.execute(execution, for: client))

@@ -233,8 +233,9 @@ import Telemetry
     private func watermarkMoved() {
         onWatermarkMoved?()
         guard mustGateCommits else { return }
-        fanout.releaseCommits(upTo: quorumTracker.watermark)
+        // The limit moves first, so that it covers every commit that a read on another loop can see.
         if isDatabaseUp { context.appliedPosition.quorumLimit = quorumTracker.watermark }
+        fanout.releaseCommits(upTo: quorumTracker.watermark)
         while let first = pendingCommitTimes.first, first.position <= quorumTracker.watermark {
             context.counters.quorumWaitTimes.add(microseconds: Int((EventLoop.nowNanoseconds() - pendingCommitTimes.removeFirst().sinceNs) / 1000))
         }

@@ -60,6 +60,10 @@ package final class AppliedPosition: Sendable {
         set { state.withLock { $0.quorumLimit = newValue } }
     }
 
+    /// The last commit that the database may show. `value` can be behind it, because a commit is visible before the node learns that it ended.
+    /// Without a `quorumLimit` the node knows no such bound, and this is `value`.
+    package var releasedPosition: Position { state.withLock { max($0.value, $0.quorumLimit ?? .start) } }
+
     /// Sets `quorumLimit` to the current position, and returns that position.
     package func beginQuorumLimit() -> Position {
         state.withLock { state in

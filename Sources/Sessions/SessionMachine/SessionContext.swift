@@ -11,6 +11,8 @@ package struct SessionContext {
     package var nowMs: Int
     /// The last write that any session of this slave has had acknowledged.
     package var acknowledgedPosition = Position.start
+    /// The last commit that this master has released to its database and its slaves.
+    package var releasedPosition = Position.start
 
     package var unixTimeMs: UInt64 = 0
     /// Whether a new master still reserves AUTO_INCREMENT values for the transactions that are being replayed.

@@ -353,7 +353,9 @@ package struct SessionMachine {
             return [.awaitAdmission]
         case .local:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
-            return runLocally(statement, context)
+            guard request.options.followsSlaveRead, context.appliedPosition < context.releasedPosition else { return runLocally(statement, context) }
+            phase = .awaitingPosition(statement, context.releasedPosition, .error, roleChanges: context.node.roleChangeCount)
+            return [.awaitPosition(context.releasedPosition, timeoutMs: context.node.readYourWritesWaitMs)]
         case .consistentRead:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
             return runConsistentRead(statement, context)

@@ -54,6 +54,7 @@ final class StatementDriver {
             (context.acknowledgedPosition, context.unixTimeMs) = (environment.sharedState.sessions.acknowledgedPosition, WallClock.unixTimeMs())
             context.mayHaveTemporaryIndex = environment.sharedState.mayHaveTemporaryIndex.isSet
         } else {
+            if scope.state.isForwarded { context.releasedPosition = environment.appliedPosition.releasedPosition }
             context.isThrottling = environment.sharedState.writeGate.isThrottling
             context.delaysInserts = environment.sharedState.insertDelay.isActive(nowMs: context.nowMs, inTransaction: scope.state.inTransaction)
         }

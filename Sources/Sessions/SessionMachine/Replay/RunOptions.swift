@@ -32,7 +32,7 @@ package struct PinnedValues: Equatable, Sendable {
     }
 }
 
-/// The node's own instructions for one statement, which let it survive a change of master.
+/// The node's own instructions for one statement, most of which let it survive a change of master.
 package struct RunOptions: Equatable, Sendable {
     /// Set if the statement is a replay of one that has been answered.
     package var pinnedValues: PinnedValues?
@@ -40,6 +40,8 @@ package struct RunOptions: Equatable, Sendable {
     package var isRepetition: Bool
     /// The ID to store with an autocommit write, by which its slave can find out whether it committed.
     package var outcomeID: TransactionID?
+    /// Whether the session last read on its slave, which can show a commit a moment before the master's database does.
+    package var followsSlaveRead = false
 
     package init(pinnedValues: PinnedValues? = nil, isRepetition: Bool = false, outcomeID: TransactionID? = nil) {
         (self.pinnedValues, self.isRepetition, self.outcomeID) = (pinnedValues, isRepetition, outcomeID)

@@ -368,10 +368,12 @@ package struct SessionState {
     mutating func makeForwardedExecution(
         _ statement: Statement, id: TransactionID?, options: RunOptions, consistency: ReadConsistency, _ context: SessionContext
     ) -> Execution {
-        lastRanOnMaster = true
         let (kind, isPreparation) = (statement.classification, statement.form.isPreparation)
         var execution = Execution(statement: statement, location: .master, consistency: consistency)
         execution.options = options
+        // A write needs no wait of its own, because the row locks of an unfinished commit delay it.
+        execution.options.followsSlaveRead = consistency == .session && !lastRanOnMaster && local.hasRunStatement && !kind.isWrite
+        lastRanOnMaster = true
         let onlyBegins = kind.beginsWriteTransaction && kind.statementCount == 1 && !forwarding.session.pins.contains(.transaction)
         execution.isIdempotent = isPreparation || kind.isPlainRead || onlyBegins
         if let id {

@@ -98,7 +98,9 @@ extension ClientRequest {
                     insertID: try reader.integer(UInt64.self))
                 let id = TransactionID(String(decoding: reader.unreadBytes, as: UTF8.self))
                 guard id?.isAutomatic ?? reader.unreadBytes.isEmpty else { return nil }
-                return .runOptions(RunOptions(pinnedValues: flags & 1 != 0 ? values : nil, isRepetition: flags & 2 != 0, outcomeID: id))
+                var options = RunOptions(pinnedValues: flags & 1 != 0 ? values : nil, isRepetition: flags & 2 != 0, outcomeID: id)
+                options.followsSlaveRead = flags & 4 != 0
+                return .runOptions(options)
             case .logIn: return .logIn(try ForwardedLogin(&reader))
             case .fieldList: return .statement([UInt8](reader.unreadBytes), .fieldList)
             case .closeCursor: return .closeCursor(try reader.integer(UInt32.self))
@@ -138,7 +140,7 @@ extension ClientRequest {
             bytes.append(littleEndian: lastInsertID)
             return bytes
         case .runOptions(let options):
-            let flags: UInt8 = (options.pinnedValues == nil ? 0 : 1) | (options.isRepetition ? 2 : 0)
+            let flags: UInt8 = (options.pinnedValues == nil ? 0 : 1) | (options.isRepetition ? 2 : 0) | (options.followsSlaveRead ? 4 : 0)
             var bytes = [Self.nonSQLPrefixByte, Kind.runOptions.rawValue, flags]
             let values = options.pinnedValues ?? PinnedValues()
             for value in [values.unixTimeMicroseconds, values.randomSeed, values.insertID] { bytes.append(littleEndian: value) }

@@ -59,6 +59,19 @@ final class ConnectionLease {
         }
     }
 
+    /// Advances the applied position to the end of the master's binlog, and then calls `done` unless the lease has ended.
+    func refreshAppliedPosition(done: @escaping () -> Void) {
+        let generation = environment.appliedPosition.generation
+        environment.administratorConnection.query("SELECT @@GLOBAL.gtid_binlog_pos AS binlog") { [self] result in
+            if case .success(let found) = result, let position = Position(list: found["binlog"] ?? ""), environment.role == .master,
+                environment.appliedPosition.generation == generation, !environment.commitsWaitForQuorum
+            {
+                environment.appliedPosition.recordPolledPosition(to: position)
+            }
+            if isActive { done() }
+        }
+    }
+
     func noQuorumError(_ position: Position, hadState: Bool = false) -> ReplyError {
         let (timeoutMs, state) = (environment.settings.replication.ackTimeoutMs, "; the session's settings and state are gone, and it was reset")
         let message = "not on enough nodes after \(timeoutMs) ms, so whether this write stays is not known yet: .wait \(position) tells when it does"

@@ -104,14 +104,14 @@ final class ReplyStream: ResultSink {
 
     func discardRemainingResults() { discardsResults = true }
 
-    /// Adds a position to the result: a committed write's own, the applied position for a read, and none for an uncommitted write.
+    /// Adds a position to the result: a committed write's own, the last that a read may have seen, and none for an uncommitted write.
     private func send(_ end: ResultEnd, more: Bool) {
         (isInResultSet, pendingResultEnd) = (false, nil)
         guard !discardsResults else { return }
         hasSentToClient = true
         var end = end
         (end.position, end.hasMoreResults) = (
-            gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.value), more
+            gtid.map { Position($0) } ?? (writingConnection?.inTransaction == true ? nil : appliedPosition.releasedPosition), more
         )
         replies.ended(end)
     }

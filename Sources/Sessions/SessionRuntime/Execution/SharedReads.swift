@@ -29,7 +29,7 @@ final class SharedReads {
     /// Runs the read on a lane, in one batch with the suitable reads queued behind it. Returns false if the read cannot use a lane.
     func runOnLaneIfSuitable(_ first: LocalStatement, login: @autoclosure () -> DatabaseAccount?) -> Bool {
         guard first.mayRetry, scope.localState.settingsToReplay == nil, !environment.sharedState.sessionViewFlag.mayExist,
-            isFastPlainRead(first.classification),
+            !scope.mustQueryReadPosition, isFastPlainRead(first.classification),
             scope.state.isDriverClient ? isPlainSelect(first.statement) : first.statement.form.isText
         else { return false }
         let (login, database) = (login(), scope.localState.database)

@@ -291,7 +291,11 @@ struct StatementRunner {
         switch end {
         case .failure(let error): handleDatabaseError(statement, error, stream, lease)
         case .success(let result):
-            guard let gtid = stream.gtid else { return handleSuccess(statement, result, stream, lease) }
+            guard let gtid = stream.gtid else {
+                // The session stays on the master until its transaction ends.
+                guard scope.mustQueryReadPosition, !lease.connection.inTransaction else { return handleSuccess(statement, result, stream, lease) }
+                return lease.refreshAppliedPosition { handleSuccess(statement, result, stream, lease) }
+            }
             lease.awaitQuorum(Position(gtid)) { error in
                 if let error { failAfterExecution(statement, error, stream, lease) } else { handleSuccess(statement, result, stream, lease) }
             }
