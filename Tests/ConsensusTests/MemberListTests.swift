@@ -90,6 +90,18 @@ private func named(_ id: UInt32, _ uuid: String, _ kind: Member.Kind = .voter) -
         #expect(throws: MembershipRefusal.noSuchID(.unassigned)) { try changes.admit(applicant("a", wanted: 255), facts()) }
     }
 
+    @Test func `without elections too, a new master removes no voter before its own disk has the log that it inherited`() throws {
+        let two = list([named(1, "u1"), named(2, "u2")])
+        var (changes, _) = MemberChanges.start(own: named(1, "u1"), epoch: .first, list: two, rules: rules, marker: at(1, 1, 6))
+        // The other node is gone, so the epoch's first entry cannot reach the two copies that a commit needs.
+        var quorum = QuorumTracker(own: node(1), voters: [node(1), node(2)], copies: 2, watermark: .start, epochStart: 6)
+        func view() -> MemberChanges.ClusterView { MemberChanges.ClusterView(rules: rules, quorum: quorum, logEnd: at(1, 1, 5), present: []) }
+        _ = quorum.masterSynced(to: at(1, 1, 5))
+        #expect(throws: MembershipRefusal.notYet(.epochNotCommitted)) { try changes.remove(node(2), view()) }
+        _ = quorum.masterSynced(to: at(1, 1, 6))
+        #expect(try changes.remove(node(2), view()).0.id == node(2))
+    }
+
     @Test func `a removed node's id is given to no other, and the node does not come back`() throws {
         var (changes, _) = founded()
         _ = try changes.admit(applicant("a"), facts())

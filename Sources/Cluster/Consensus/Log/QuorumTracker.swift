@@ -55,6 +55,9 @@ package struct QuorumTracker: Sendable {
     /// Whether an entry of this epoch is committed, and with it all earlier entries.
     package var hasCommittedEpoch: Bool { watermark.sequence >= epochStartSequence && requiredCopies > 0 }
 
+    /// Whether the master itself durably stores the epoch's first entry, and with it the log that it inherited.
+    package var hasSyncedEpochStart: Bool { ownDurablePosition.sequence >= epochStartSequence }
+
     /// Whether enough of the *current* voters store everything up to `position`.
     package func isStoredByQuorum(_ position: Position) -> Bool {
         requiredCopies > 0 && voters.count { self.position(of: $0) >= position } >= requiredCopies

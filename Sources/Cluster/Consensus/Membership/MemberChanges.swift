@@ -150,6 +150,8 @@ package struct MemberChanges: Sendable {
     /// Removes a node permanently.
     package mutating func remove(_ id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> (Member, [Action]) {
         guard id != ownMember.id, let member = configuration.member(id) else { throw .unknownNode(id) }
+        // A voter may have the only durable copy of what a new master has received and not yet synced.
+        guard member.kind != .voter || facts.quorum.hasSyncedEpochStart else { throw .notYet(.epochNotCommitted) }
         // Without a reachable majority, no further write or membership change would be possible.
         if reconfiguration != nil, member.kind == .voter {
             let rest = Configuration(stamp: configuration.stamp, members: configuration.members.filter { $0.id != id })
