@@ -159,11 +159,20 @@ import Testing
     @LoopActor private final class Proofs {
         private(set) var problems: [PoolError?] = []
         nonisolated init() {}
-        func ask(_ pool: ConnectionPool, _ account: DatabaseAccount) {
-            pool.authenticate(account) { result in
+        func ask(_ pool: ConnectionPool, _ account: DatabaseAccount, _ question: String? = nil) {
+            pool.authenticate(account, asking: question) { result in
                 if case .failure(let problem) = result { self.problems.append(problem) } else { self.problems.append(nil) }
             }
         }
+    }
+
+    @Test(arguments: ["KILL CONNECTION_ID()", "KILL QUERY CONNECTION_ID()"])
+    func `a login whose check is killed does not count as refused`(kill: String) async throws {
+        let (pool, proofs) = (pool, Proofs())
+        try await onLoop { _ in proofs.ask(pool, TestServer.reader, kill) }
+        try await until("an answer") { proofs.problems.count == 1 }
+        let problem = proofs.problems[0]
+        guard case .databaseDown? = problem else { return #expect(Bool(false), "\(String(describing: problem))") }
     }
 
     @Test func `a database that refuses connections at once costs next to nothing, however many wait for it`() async throws {

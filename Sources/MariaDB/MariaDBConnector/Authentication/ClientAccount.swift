@@ -32,8 +32,8 @@ enum ClientAccount {
         _ connection: MariaDBConnection, asking question: String?, isNodesUser: Bool,
         done: @escaping (Result<DatabaseError?, DatabaseError>) -> Void
     ) {
-        var user: String?
-        connection.query("SELECT CURRENT_USER()") { if case .success(let found) = $0 { user = found.firstField } }
+        var currentUser = Result<String?, DatabaseError>.success(nil)
+        connection.query("SELECT CURRENT_USER()") { currentUser = $0.map(\.firstField) }
         connection.query("SHOW CREATE USER") { result in
             switch result {
             case .failure(let error) where error.number == mustChangePasswordCode && isVerifiedByNode(connection.target.account):
@@ -42,7 +42,8 @@ enum ClientAccount {
                 done(.success(question.map { _ in error }))
             case .failure(let error): done(.failure(error))
             case .success(let found):
-                guard let user, let definition = found.firstField else { return done(.failure(notForClientsError)) }
+                if case .failure(let error) = currentUser { return done(.failure(error)) }
+                guard case .success(let user?) = currentUser, let definition = found.firstField else { return done(.failure(notForClientsError)) }
                 // Return without recording a password hash, so that this connection is never shared with other clients.
                 if isNodesUser, trustsNodeProcess(definition) { return runPrivilegeCheck(question, connection, done) }
                 guard !isReserved(user), !trustsNodeProcess(definition), !isInstallersRoot(user, definition) else {
@@ -73,7 +74,7 @@ enum ClientAccount {
         connection.query(question) { result in
             switch result {
             case .success: done(.success(nil))
-            case .failure(let error): done(error.lostConnection ? .failure(error) : .success(error))
+            case .failure(let error): done(error.lostConnection || error.isUnreachable ? .failure(error) : .success(error))
             }
         }
     }

@@ -57,8 +57,9 @@ extension ConnectionPool {
                     use(connection)
                     let kept = connection.isIrreplaceable ? connection : nil
                     if case .failure = found { discard(connection) } else if kept == nil { release(connection) }
+                    // A check that the database did not finish says nothing about the password.
                     proof.done(
-                        found.mapError(PoolError.refused).map {
+                        found.mapError { $0.isUnreachable ? .databaseDown($0) : .refused($0) }.map {
                             VerifiedLogin(
                                 account: connection.target.account, privilegeCheckError: $0, connection: kept,
                                 requiresOnlyPassword: connection.requiresOnlyPassword)
