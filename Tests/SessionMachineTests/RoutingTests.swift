@@ -80,8 +80,10 @@ import Testing
         #expect(slave.runs.map(\.location) == [.local, .master, .master])
 
         var master = SimulatedSession(.master)
+        master.node.readYourWritesWaitMs = 0
         master.releasedPosition = Position(GTID("0-257-9"))
         #expect(master.send("SELECT * FROM t", options: afterLocalRead).map(\.error?.code) == [.node(.staleRead)])
+        #expect(master.nowMs == 1000, "it waits although readYourWritesMs is 0")
         #expect(master.send("SELECT * FROM t", options: slave.lastOptions) == [.alreadyWritten])
         master.releasedPosition = .start
         #expect(master.send("SELECT * FROM t", options: afterLocalRead) == [.alreadyWritten])

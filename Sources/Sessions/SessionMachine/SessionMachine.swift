@@ -88,6 +88,7 @@ package struct SessionMachine {
     private static let backoffMs = 20, insertBackoffMs = 5
     /// The longest time that a read waits for the local database if it has an alternative.
     private static let shortReadWaitMs = 50
+    private static let releasedCommitWaitMs = 1000
 
     package var state: SessionState
     package var readPolicy = ReadPolicy()
@@ -355,7 +356,8 @@ package struct SessionMachine {
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
             guard request.options.followsSlaveRead, context.appliedPosition < context.releasedPosition else { return runLocally(statement, context) }
             phase = .awaitingPosition(statement, context.releasedPosition, .error, roleChanges: context.node.roleChangeCount)
-            return [.awaitPosition(context.releasedPosition, timeoutMs: context.node.readYourWritesWaitMs)]
+            // A user who turns off the wait for a lagging slave must not get errors from this wait, which lasts for one commit.
+            return [.awaitPosition(context.releasedPosition, timeoutMs: max(context.node.readYourWritesWaitMs, Self.releasedCommitWaitMs))]
         case .consistentRead:
             request.mayWrite = context.node.role == .master && statement.classification.writesOrControlsTransaction
             return runConsistentRead(statement, context)
