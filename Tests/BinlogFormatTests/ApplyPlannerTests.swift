@@ -42,7 +42,10 @@ struct ApplyPlannerTests {
         #expect(plan.switches == ["sql_log_bin=1", "sql_log_bin=0", "sql_log_bin=1"])
         #expect(plan.events.allSatisfy { $0.withUnsafeBytes { verifyChecksum(event: $0, crc32) } })
         let types = plan.events.map { EventType(rawValue: $0[4]) }.dropFirst(4).dropLast(2)
-        #expect(types == [.gtid, .tableMap, .writeRowsV1, .updateRowsV1, .deleteRowsV1, .xid])
+        #expect(types == [.gtid, .tableMap, .writeRowsV1, .tableMap, .updateRowsV1, .tableMap, .deleteRowsV1, .xid])
+        // Every event is one of the master's, so each statement has kept its end.
+        let binlog = try Golden.binlog("rows")
+        #expect(plan.events.dropFirst(4).dropLast(2).allSatisfy { binlog.contains($0) })
     }
 
     @Test func `a merge ends at the limit, at its size, and before the transactions that follow a failure`() throws {
@@ -61,5 +64,15 @@ struct ApplyPlannerTests {
         let plan = try plan(upTo: 10, rowLimits: [name: 1]) { $0.approvedSequence = 0 }
         #expect(plan.unapproved?.gtid.sequence == 8)
         #expect(plan.unapproved?.rowCounts == [name: 1])
+    }
+
+    @Test func `only DDL that names a table with a temporary index waits for it`() throws {
+        func unapproved(_ table: String, after sequence: UInt64) throws -> BulkChange? {
+            try plan(upTo: 10) { ($0.approvedSequence, $0.indexedTables) = (sequence, [TableMap.Name(database: "shop", table: table)]) }.unapproved
+        }
+        #expect(try unapproved("PLAIN", after: 0)?.rowCounts == [:])
+        #expect(try unapproved("plain", after: 6) == nil)
+        #expect(try unapproved("elsewhere", after: 0) == nil)
+        #expect(try unapproved("größe", after: 0)?.gtid.sequence == 2)
     }
 }

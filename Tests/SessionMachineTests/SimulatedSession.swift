@@ -16,6 +16,7 @@ struct SimulatedSession {
         /// The number of the request that began the open transaction.
         var transaction: UInt64?
         var hasVariables = false
+        var writes: TransactionWrites = []
 
         var pins: PinReasons { (transaction == nil ? PinReasons() : .transaction).union(hasVariables ? .variables : []) }
     }
@@ -30,10 +31,16 @@ struct SimulatedSession {
     var machine = SessionMachine(roleChanges: 0)
     var node = NodeConditions()
     var fault: Fault?
+    /// The writes that the server reports for each statement, besides those that its text shows.
+    var hiddenWrites: TransactionWrites = []
+    /// Whether the master reports more than release 0.1.0 does.
+    var reportsDetails = false
     /// A write of another session, which this node never applies.
     var acknowledgedPosition = Position.start
     /// A commit that this master has released, and that its database never shows.
     var releasedPosition = Position.start
+    /// The position in the master's replies.
+    var masterPosition = Position.start
     /// The answers to successive lookups of a lost COMMIT. After the last one, no node can say.
     var outcomes: [TransactionOutcome?] = []
     /// Called with the machine between two steps, to deliver events that do not fit its phase.
@@ -116,6 +123,7 @@ struct SimulatedSession {
         runs.append(Run(request: request, location: location, transaction: connection.transaction))
         if case .begin? = kind.transactionVerb { connection.transaction = request }
         if kind.endsTransaction { connection.transaction = nil }
+        connection.writes = connection.transaction == nil ? [] : connection.writes.union(hiddenWrites).union(kind.isWrite ? .transactional : [])
         if !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .setsUserVariable]) { connection.hasVariables = true }
         return connection
     }
@@ -139,7 +147,7 @@ struct SimulatedSession {
         }
         _ = machine.state.local.recordSuccess(statement.classification, changedSession: false)
         machine.state.local.recordServerStatus(
-            inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, hasTransactionID: false)
+            inTransaction: connection.transaction != nil, autocommit: true, hasCursors: false, writes: connection.writes)
         local = machine.state.local.pins.isEmpty ? nil : connection
         return .succeeded()
     }
@@ -172,9 +180,16 @@ struct SimulatedSession {
         } else if fault == .lostBeforeSending {
             failure = fault.take()
         }
-        if failure == nil || failure == .lostAfterReplying { _ = machine.state.forwarding.replyPartReceived(.result(ResultEnd())) }
+        if failure == nil || failure == .lostAfterReplying {
+            _ = machine.state.forwarding.replyPartReceived(.result(ResultEnd(position: masterPosition)))
+        }
         guard failure == nil else { return machine.state.forwarding.connectionLost(reason: "test") }
-        return machine.state.forwarding.sessionStateReported(MasterSessionReport(pins: remote?.pins ?? [], lexicalMode: .standard)) ?? []
+        var report = MasterSessionReport(pins: remote?.pins ?? [], lexicalMode: .standard)
+        if reportsDetails {
+            report.details = MasterSessionReport.Details(hasUncopiedVariables: remote?.hasVariables == true, lastInsertID: 0, settings: [])
+            report.details?.writes = remote?.writes
+        }
+        return machine.state.forwarding.sessionStateReported(report) ?? []
     }
 }
 

@@ -1,14 +1,9 @@
 import BinlogFormat
 import ClusterModel
-import DataDirectory
 import EventLoop
 import LocalDatabase
-import MariaDBConnector
 import NodeCore
-import NodeLogging
 import Replication
-import SystemIO
-import Telemetry
 
 /// Has a slave's database apply a bulk change of a table without a key in near-linear time, by means of a temporary index.
 ///
@@ -17,13 +12,14 @@ import Telemetry
 ///        │     └─too slow─► roll back ─┐                                  │
 ///        └─────────────────────────────┴─► create ─► apply ─► drop ───────┘
 ///
-/// Nothing after the transaction is applied until the index is gone, so no DDL statement and no promotion can meet it.
+/// An index that a reader keeps from being dropped stays while later transactions are applied. Only DDL and XA that name its table wait.
 @LoopActor final class BulkChangeApplier {
-    private typealias Table = (name: TableMap.Name, keys: TableKeys)
+    private typealias Table = TemporaryIndexes.Table
 
     private static let retryMs: Int = 500
     private static let waitMs: Int = 60_000
 
+    let indexes: TemporaryIndexes
     private let context: NodeContext
     private let window: ApplyWindow
     private let applier: Applier
@@ -32,15 +28,12 @@ import Telemetry
     private var generation: Int = 0
     private var wait: AppliedPosition.WaitHandle?
 
-    init(_ context: NodeContext, _ window: ApplyWindow, _ applier: Applier) { (self.context, self.window, self.applier) = (context, window, applier) }
+    init(_ context: NodeContext, _ window: ApplyWindow, _ applier: Applier) {
+        (self.context, self.window, self.applier, indexes) = (context, window, applier, TemporaryIndexes(context, window))
+    }
 
-    /// Whether a trial or an index is in progress.
-    var isBusy: Bool { window.heldSequence(by: .bulkChange) != nil }
-
-    private var indexes: TemporaryIndexAdmin { context.database.temporaryIndexes }
-
-    /// The file that lists the tables that may have an index, one per line.
-    private var listPath: String { context.directory.path + "/temporary-indexes" }
+    /// Whether a trial is in progress, or an index may exist.
+    var isBusy: Bool { window.heldSequence(by: .bulkChange) != nil || indexes.mayExist }
 
     /// Returns a callback that does nothing once the database has gone down.
     private func step<Value>(_ body: @escaping @LoopActor (Value) -> Void) -> @LoopActor (Value) -> Void {
@@ -49,6 +42,7 @@ import Telemetry
 
     func cancel() {
         generation += 1
+        indexes.cancel()
         context.appliedPosition.cancel(wait.take())
         finish()
     }
@@ -58,12 +52,19 @@ import Telemetry
         guard current == nil else { return }
         current = change
         // An earlier DDL statement may still change the keys.
-        awaitApplied(change.gtid.sequence - 1) { [self] in readKeys(Array(change.rowCounts.keys)[...], found: [], change) }
+        awaitApplied(change.gtid.sequence - 1) { [self] in
+            guard change.rowCounts.isEmpty else { return readKeys(Array(change.rowCounts.keys)[...], found: [], change) }
+            indexes.dropUrgently { [self] areDropped in
+                guard areDropped else { return }
+                current = nil
+                window.approve(change, rowLimits: [:])
+            }
+        }
     }
 
     private func readKeys(_ names: ArraySlice<TableMap.Name>, found: [Table], _ change: BulkChange) {
         guard let name = names.first else { return choose(found, change) }
-        indexes.readKeys(
+        context.database.temporaryIndexes.readKeys(
             of: name, done: step { [self] keys in readKeys(names.dropFirst(), found: found + (keys.map { [(name, $0)] } ?? []), change) })
     }
 
@@ -101,67 +102,9 @@ import Telemetry
     }
 
     private func applyWithIndexes(_ tables: [Table], _ change: BulkChange, start: @escaping @LoopActor () -> Void) {
-        do throws(SystemError) {
-            try TextFile.replace(listPath, with: tables.map { "\($0.name.fileText)\n" }.joined())
-        } catch {
-            context.log.warning("a bulk change is applied without an index, which may take long", ["error": "\(error)"])
+        indexes.create(on: tables) { [self] in
             start()
-            return finish()
-        }
-        context.database.mayHaveTemporaryIndex.set(true)
-        create(tables[...], created: []) { [self] created in
-            start()
-            awaitApplied(change.gtid.sequence) { [self] in dropUntilDone(created) }
-        }
-    }
-
-    private func create(_ tables: ArraySlice<Table>, created: [TableMap.Name], _ done: @escaping @LoopActor ([TableMap.Name]) -> Void) {
-        guard let (name, keys) = tables.first else { return done(created) }
-        let (table, beganMs) = ("\(name.database).\(name.table)", EventLoop.nowMs())
-        indexes.create(
-            on: name, keys,
-            done: step { [self] result in
-                guard case .failure(let error) = result else {
-                    context.counters.temporaryIndexCount += 1
-                    context.log.notice(
-                        "a table without a key has an index for one bulk change", ["table": table, "took_ms": "\(EventLoop.nowMs() - beganMs)"])
-                    return create(tables.dropFirst(), created: created + [name], done)
-                }
-                context.log.warning("a bulk change is applied without an index, which may take long", ["table": table, "error": "\(error)"])
-                create(tables.dropFirst(), created: created + (error.lostConnection ? [name] : []), done)
-            })
-    }
-
-    private func dropUntilDone(_ names: [TableMap.Name]) {
-        drop(
-            names[...],
-            step { [self] problem in
-                guard let problem else { return finish() }
-                context.log.error("a temporary index can't be dropped; trying again", ["error": problem])
-                retry { [self] in dropUntilDone(names) }
-            })
-    }
-
-    /// Drops the indexes that a crash has left. Call this before the database applies anything.
-    func dropLeftoverIndexes(_ done: @escaping @LoopActor (String?) -> Void) {
-        do throws(SystemError) {
-            guard let text = try TextFile.read(listPath) else { return done(nil) }
-            drop(text.split(separator: "\n").compactMap(TableMap.Name.init(fileText:))[...], done)
-        } catch {
-            done("\(listPath) can't be read: \(error)")
-        }
-    }
-
-    private func drop(_ names: ArraySlice<TableMap.Name>, _ done: @escaping @LoopActor (String?) -> Void) {
-        guard let name = names.first else {
-            // A list that stays is harmless, because dropping is idempotent.
-            FileIO.removeIfPresent(listPath)
-            context.database.mayHaveTemporaryIndex.set(false)
-            return done(nil)
-        }
-        indexes.drop(on: name) { [self] result in
-            if case .failure(let error) = result, !error.isAccessDenied { return done("\(error)") }
-            drop(names.dropFirst(), done)
+            awaitApplied(change.gtid.sequence) { [self] in indexes.dropAll(waitSeconds: 1) { [self] in finish() } }
         }
     }
 
@@ -184,20 +127,5 @@ import Telemetry
         if let handle = context.appliedPosition.wait(for: position, milliseconds: milliseconds, on: context.loop, done: { next($0) }) {
             wait = handle
         }
-    }
-}
-
-extension TableMap.Name {
-    /// The names in hexadecimal, because they may contain any character.
-    fileprivate var fileText: String {
-        [database, table].map { $0.utf8.map { String($0, radix: 16) }.joined(separator: ",") }.joined(separator: " ")
-    }
-
-    fileprivate init?(fileText: Substring) {
-        let names = fileText.split(separator: " ").map {
-            String(decoding: $0.split(separator: ",").compactMap { UInt8($0, radix: 16) }, as: UTF8.self)
-        }
-        guard names.count == 2 else { return nil }
-        self.init(database: names[0], table: names[1])
     }
 }

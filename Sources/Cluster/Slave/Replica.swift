@@ -73,7 +73,7 @@ import SystemIO
             self?.onAppliedPositionMoved?()
         }
         positionPoll.onWaitBegan = { [weak window] in window?.update() }
-        binlog.isApplyingBulkChange = { [weak bulkChanges] in bulkChanges?.isBusy ?? false }
+        binlog.isApplyingBulkChange = { [weak window] in window?.heldSequence(by: .bulkChange) != nil }
         binlog.onForeignWrite = { [weak self] in self?.onDiverged?($0) }
         binlogServer.onBulkChange = { [weak bulkChanges] in bulkChanges?.examine($0) }
         readerWatchdog.hasWork = { [weak self] in self?.hasWork ?? false }
@@ -300,7 +300,7 @@ import SystemIO
         bulkChanges.cancel()
         let applied = context.appliedPosition.value
         (window.options.approvedSequence, window.options.mergesAfter) = (applied.sequence, 0)
-        bulkChanges.dropLeftoverIndexes { [self] problem in
+        bulkChanges.indexes.recover { [self] problem in
             if let problem { return done(problem) }
             binlog.prepare(at: applied) { [self] problem in if let problem { done(problem) } else { startReplicaThreads(repaired, done) } }
         }
@@ -398,7 +398,14 @@ import SystemIO
 
     /// Stops replication and restores durability, once the database has applied the whole journal. `done` receives an error message or nil.
     package func releaseForPromotion(_ done: @escaping @LoopActor (String?) -> Void) {
-        stopApplying()
+        bulkChanges.indexes.dropUrgently { [self] areDropped in
+            guard areDropped else { return done("the database stopped before a temporary index was dropped") }
+            stopApplying()
+            SequenceRepair(context.database, context.log).run { [self] in endReplication(done) }
+        }
+    }
+
+    private func endReplication(_ done: @escaping @LoopActor (String?) -> Void) {
         context.database.replica.endReplication(flushesLogs: !binlog.isPartial) { [self] result in
             if case .failure(let error) = result { return done("the database could not be configured as a master: \(error)") }
             if binlog.isPartial { binlog.restartAtAppliedPosition(done) } else { done(nil) }

@@ -19,7 +19,7 @@ import SystemIO
     private static let drainTimeoutMs: Int = 3000
     private static let drainCheckMs: Int = 5
 
-    /// Whether a temporary index exists or is being prepared.
+    /// Whether a bulk change is being tried, or applied with a temporary index.
     var isApplyingBulkChange: @LoopActor () -> Bool = { false }
     var onForeignWrite: @LoopActor (String) -> Void = { _ in }
 
@@ -55,7 +55,7 @@ import SystemIO
         context.log.info("the database's binlog is unused, so transactions are applied without it")
     }
 
-    /// Calls `done` once the binlog has every transaction from now on, and no temporary index exists.
+    /// Calls `done` once the binlog has every transaction from now on, and no bulk change is in progress.
     func complete(_ done: @escaping Completion) {
         if !isPartial, !isApplyingBulkChange(), waiters.isEmpty { return done(nil) }
         waiters.append(done)

@@ -66,6 +66,8 @@ extension StreamHash: StreamDigest {}
         guard let donor = server.donor.replicaToCopy, server.refusal(kind) == nil else { return startCopy() }
         donor.completeBinlog { [weak self] problem in
             guard let self, !self.isClosed else { return }
+            let hasIndex = self.context.database.mayHaveTemporaryIndex.isSet
+            let problem = problem ?? (hasIndex ? "a reader keeps it from dropping a temporary index" : nil)
             if let problem { self.fail("the donor can't be copied now: \(problem)") } else { self.startCopy() }
         }
     }

@@ -13,6 +13,7 @@ package struct Inspection: Equatable, Sendable {
         case certificateDaysLeft = "certificate.days_left"
         case keylessTableCount = "tables.keyless"
         case nonTransactionalTableCount = "tables.non_transactional"
+        case divergingTableCount = "tables.diverging"
     }
 
     /// The groups of facts whose names vary. The name follows the group and a dot.
@@ -23,6 +24,8 @@ package struct Inspection: Equatable, Sendable {
         case setting
         /// The first tables without a key, and the first that are not transactional, each with its engine.
         case keyless, nonTransactional = "non_transactional"
+        /// The first tables that MariaDB replicates wrongly, each with a column, a reason, a semicolon and a remedy.
+        case diverging
         /// The reason why a part of the inspection failed.
         case error
     }

@@ -68,6 +68,18 @@ package struct Diagnosis: Sendable {
     }
 
     private mutating func checkTables(_ facts: Inspection) {
+        for (name, problem) in facts.all(.diverging) {
+            let split = problem.lastIndex(of: ";") ?? problem.endIndex
+            let remedy = problem[split...].dropFirst(2)
+            add(
+                "diverging-table", [], "The table \(name) can differ between nodes because of its column \(problem[..<split]).",
+                remedy.prefix(1).uppercased() + remedy.dropFirst() + ". Then run ddbnode verify.")
+        }
+        if let count = facts[.divergingTableCount], count > Inspection.tablesListedMax {
+            add(
+                "more-tables", [], "\(count - Inspection.tablesListedMax) more tables can differ between nodes.",
+                "Fix the tables above, and run ddbnode doctor again.")
+        }
         for (name, _) in facts.all(.keyless) {
             add(
                 "table-without-key", [], "The table \(name) has no primary key, so slaves scan it for each changed row.",

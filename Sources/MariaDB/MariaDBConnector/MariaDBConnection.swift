@@ -74,6 +74,9 @@ package final class MariaDBConnection: ChannelHandler {
     package var needsReset = false
     /// The open transaction, if a client assigned it an ID.
     package var transaction: IdentifiedTransaction?
+    private var transactionTracker: TransactionTracker = TransactionTracker()
+    /// The number of times that the session was reset.
+    package private(set) var resetCount: UInt = 0
 
     /// The account's stored `ed25519` or `parsec` credential. The client can derive the same value from its password, which the node does not know.
     package var verifiedCredential: [UInt8]?
@@ -100,6 +103,7 @@ package final class MariaDBConnection: ChannelHandler {
     /// The number of requests that the server has not answered yet.
     package var inFlightCount: Int { requests.count - answeredCount }
     package var inTransaction: Bool { isOpen && status.contains(.inTransaction) }
+    package var transactionWrites: TransactionWrites { transactionTracker.writes }
     package var autocommit: Bool { isOpen && status.contains(.autocommit) }
 
     // MARK: Requests
@@ -126,6 +130,7 @@ package final class MariaDBConnection: ChannelHandler {
 
     /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
     package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        resetCount += 1
         sqlMode = nil
         sessionVariables = [:]
         (needsReset, hasDiagnostics) = (false, false)
@@ -264,6 +269,7 @@ package final class MariaDBConnection: ChannelHandler {
         case .ended(let end): ended(end, sink)
         case .failed(let error):
             let cause = causeOfFailure(DatabaseError(error))
+            transactionTracker.failed()
             finishRequest()
             reportFailure(cause, sink)
         case .progress: sink.progress([UInt8](payload))
@@ -277,6 +283,8 @@ package final class MariaDBConnection: ChannelHandler {
         let isAmbiguous = end.sessionChange.schema.map { $0 == database ?? [] } ?? false
         if isAmbiguous { needsReset = true }
         if end.status.contains(.sessionChanged) { applySessionChange(end.sessionChange) }
+        transactionTracker.replied(end.sessionChange, inTransaction: status.contains(.inTransaction))
+        let hidesTransaction = end.sessionChange.transactionWrites != nil && sessionVariables[TransactionTracker.variable] == nil
         // MariaDB 11.8 repeats the last GTID when a statement sets a variable such as `timestamp`.
         let gtid = end.sessionChange.gtid == lastGTID ? nil : end.sessionChange.gtid
         if let gtid { lastGTID = gtid }
@@ -290,7 +298,8 @@ package final class MariaDBConnection: ChannelHandler {
         sink.ended(
             ResultEnd(
                 affected: end.affectedRows, insertID: end.insertID, warnings: UInt64(end.warnings), status: end.status, info: end.info,
-                position: gtid.map { Position($0) }, session: end.sessionChange.rawStateInfo,
+                position: gtid.map { Position($0) },
+                session: hidesTransaction ? end.sessionChange.stateInfoWithoutTransaction : end.sessionChange.rawStateInfo,
                 changedSession: end.sessionChange.hasStateChange && !isAmbiguous, more: more
             ))
     }

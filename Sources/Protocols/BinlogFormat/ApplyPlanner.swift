@@ -5,6 +5,7 @@ package struct BulkChange: Equatable, Sendable {
     package let gtid: GTID
     /// Whether the replica can roll the transaction back.
     package let isTransactional: Bool
+    /// It is empty for DDL or XA that waits until the temporary indexes of earlier bulk changes are gone.
     package let rowCounts: [TableMap.Name: Int]
 }
 
@@ -24,6 +25,8 @@ package struct ApplyPlanner: Sendable {
         package var mergeCountMax: Int = 256
         /// Bulk changes up to this sequence number are sent without asking.
         package var approvedSequence: UInt64 = .max
+        /// The tables that may still have a temporary index.
+        package var indexedTables: [TableMap.Name] = []
 
         package init() {}
     }
@@ -66,12 +69,14 @@ package struct ApplyPlanner: Sendable {
         let mayMerge = options.omitsBinlog && lastSent != nil
         var (merger, events): (TransactionMerger, [Range<Int>]) = (TransactionMerger(bytes), [])
         guard let (header, first, rows) = try scanTransaction(bytes, at: 0, &events) else { return .incomplete }
-        if let change = unapprovedChange(first, rows) { return .awaitsApproval(change) }
+        if let change = unapprovedChange(first, rows, bytes: UnsafeRawBufferPointer(rebasing: bytes[..<(events.last?.upperBound ?? 0)])) {
+            return .awaitsApproval(change)
+        }
 
         if mayMerge, first.gtid.sequence > options.mergesAfter, first.gtid.sequence < limit, merger.add(first, events: events) {
             while merger.count < options.mergeCountMax, let last = merger.lastGTID, last.sequence < limit,
                 let (_, next, rows) = try scanTransaction(bytes, at: merger.endOffset, &events),
-                Position(last).isFollowed(by: next.gtid), unapprovedChange(next, rows) == nil, merger.add(next, events: events)
+                Position(last).isFollowed(by: next.gtid), rows.bulkChanges.isEmpty || !needsRowCounts(of: next.gtid), merger.add(next, events: events)
             {}
         }
         guard merger.count > 1, let last = merger.lastGTID else {
@@ -95,9 +100,32 @@ package struct ApplyPlanner: Sendable {
         return .forward
     }
 
-    private func unapprovedChange(_ first: GTIDEvent, _ rows: ChangedRows) -> BulkChange? {
-        guard needsRowCounts(of: first.gtid), case let counts = rows.bulkChanges, !counts.isEmpty else { return nil }
-        return BulkChange(gtid: first.gtid, isTransactional: first.isTransactional, rowCounts: counts)
+    /// - Parameter bytes: the transaction's events, if a buffer holds them.
+    private func unapprovedChange(_ first: GTIDEvent, _ rows: ChangedRows, bytes: UnsafeRawBufferPointer? = nil) -> BulkChange? {
+        guard needsRowCounts(of: first.gtid) else { return nil }
+        guard first.isDataChange else {
+            // DDL could copy the index or fail on it. A prepared XA transaction would keep it until a later transaction is applied.
+            let meetsIndex = options.indexedTables.contains { table in bytes.map { Self.mayName(table, in: $0) } ?? true }
+            return meetsIndex ? BulkChange(gtid: first.gtid, isTransactional: false, rowCounts: [:]) : nil
+        }
+        let counts = rows.bulkChanges
+        return counts.isEmpty ? nil : BulkChange(gtid: first.gtid, isTransactional: first.isTransactional, rowCounts: counts)
+    }
+
+    /// Returns false only if the name has the same bytes in every character set and quoting style, and no event has or can hide them.
+    private static func mayName(_ name: TableMap.Name, in bytes: UnsafeRawBufferPointer) -> Bool {
+        let isWordByte: (UInt8) -> Bool = { (0x61...0x7a).contains($0 | 0x20) || (0x30...0x39).contains($0) || $0 == 0x5f }
+        guard name.table.utf8.allSatisfy(isWordByte) else { return true }
+        let wanted = name.table.utf8.lazy.map { $0 | 0x20 }
+        var rest = bytes
+        while let header = EventHeader(rest) {
+            if header.type == .queryCompressed { return true }
+            // A name may follow a version comment's number or a length byte, so only its end is certain to be a boundary.
+            let words = rest[..<(header.eventBytes - checksumBytes)].split { !isWordByte($0) }
+            if words.contains(where: { $0.suffix(wanted.count).lazy.map { $0 | 0x20 }.elementsEqual(wanted) }) { return true }
+            rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
+        }
+        return false
     }
 
     private mutating func beginStep(_ header: EventHeader, _ first: GTIDEvent, send: (UnsafeRawBufferPointer) -> Void) {

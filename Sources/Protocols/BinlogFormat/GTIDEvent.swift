@@ -32,6 +32,9 @@ package struct GTIDEvent: Sendable, Equatable {
     package var isDDL: Bool { flags & Self.ddlFlag != 0 }
     package var isTransactional: Bool { flags & Self.transactionalFlag != 0 && !isStandalone && !isDDL }
 
+    /// Whether the group releases its locks when it ends, and changes no definition.
+    package var isDataChange: Bool { !isDDL && !isStandalone && flags & (Self.preparedXAFlag | Self.completedXAFlag) == 0 }
+
     /// Whether the group is an ordinary transaction on transactional tables, without DDL or XA.
     package var changesOnlyTransactionalRows: Bool { isTransactional && flags & (Self.preparedXAFlag | Self.completedXAFlag) == 0 }
 }

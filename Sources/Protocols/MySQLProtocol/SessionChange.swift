@@ -13,21 +13,29 @@ package struct SessionChange: Sendable, Equatable {
     package var schema: [UInt8]?
     /// Whether any session state changed, such as a variable, a temporary table or a prepared statement.
     package var hasStateChange = false
+    /// The writes of the open transaction, if the server reported its state.
+    package var transactionWrites: TransactionWrites?
 
+    /// The whole report, in the OK packet's format.
     package var rawStateInfo: [UInt8] = []
 
     package enum Kind {
         package static let systemVariables: UInt8 = 0
         package static let schema: UInt8 = 1
         package static let stateChange: UInt8 = 2
+        static let transactionState: UInt8 = 5
     }
+
+    /// The entry of `rawStateInfo` that the node asks for on every connection.
+    private var transactionStateEntry: Range<Int> = 0..<0
 
     package init() {}
 
-    init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
+    package init(payload: UnsafeRawBufferPointer) throws(TruncatedPayloadError) {
         rawStateInfo = [UInt8](payload)
         var reader = PayloadReader(payload)
         while !reader.unreadBytes.isEmpty {
+            let start = payload.count - reader.unreadBytes.count
             let kind = try reader.integer(UInt8.self)
             var entry = PayloadReader(try reader.lengthEncodedString())
             switch kind {
@@ -35,9 +43,34 @@ package struct SessionChange: Sendable, Equatable {
                 while !entry.unreadBytes.isEmpty { recordVariable(try entry.lengthEncodedString(), try entry.lengthEncodedString()) }
             case Kind.schema: schema = [UInt8](try entry.lengthEncodedString())
             case Kind.stateChange: hasStateChange = true
+            case Kind.transactionState:
+                transactionStateEntry = start..<payload.count - reader.unreadBytes.count
+                recordTransactionState(try entry.lengthEncodedString())
             default: break
             }
         }
+    }
+
+    /// The report without the transaction's state, for a client that has not asked for it.
+    package var stateInfoWithoutTransaction: [UInt8] {
+        if transactionStateEntry.isEmpty { return rawStateInfo }
+        return Array(rawStateInfo[..<transactionStateEntry.lowerBound] + rawStateInfo[transactionStateEntry.upperBound...])
+    }
+
+    /// Returns a report that a variable has this value.
+    package static func stateInfo(variable name: String, _ value: String) -> [UInt8] {
+        var (entry, report): ([UInt8], [UInt8]) = ([], [Kind.systemVariables])
+        for text in [name, value] { entry.append(lengthEncoded: Array(text.utf8)) }
+        report.append(lengthEncoded: entry)
+        return report
+    }
+
+    /// `T` or `I` marks an open transaction, `W` a write to a transactional table, and `w` a write to any other.
+    private mutating func recordTransactionState(_ letters: UnsafeRawBufferPointer) {
+        var writes: TransactionWrites = letters.first == UInt8(ascii: "T") || letters.first == UInt8(ascii: "I") ? [] : .unreported
+        if letters.contains(UInt8(ascii: "W")) { writes.insert(.transactional) }
+        if letters.contains(UInt8(ascii: "w")) { writes.insert(.nonTransactional) }
+        transactionWrites = writes
     }
 
     private mutating func recordVariable(_ name: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer) {

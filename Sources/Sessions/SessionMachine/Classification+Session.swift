@@ -34,6 +34,11 @@ extension Classification {
         transactionVerb == nil && (isWrite || !sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine, .executesPrepared]))
     }
 
+    /// Whether the statement may advance a sequence, even through a default, a trigger or a routine.
+    package var mayAdvanceSequence: Bool {
+        classes.contains(.write) || !sessionFacts.isDisjoint(with: [.advancesSequence, .callsFunction, .callsRoutine, .executesPrepared])
+    }
+
     /// Whether the statement may commit. Such a statement may wait for a quorum, and must not be interrupted.
     package var mayCommit: Bool {
         writesOrControlsTransaction || !sessionFacts.isDisjoint(with: [.callsFunction, .callsRoutine, .implicitlyCommits, .executesPrepared])

@@ -69,6 +69,8 @@ extension ReplyError {
             this snapshot was taken on a slave, so the transaction can't write and is rolled back; begin it again, \
             or use START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT
             """.utf8))
+    static let diagnosticsLost: ReplyError = ReplyError(
+        .diagnosticsGone, "the counts or warnings that this statement reads were in another database connection, and are gone; this was not run")
     static let diagnosticsOnSlave = ReplyError(
         .diagnosticsGone,
         "the last statement's counts and warnings are on this slave, the session's user variables on the master; read them without assigning")

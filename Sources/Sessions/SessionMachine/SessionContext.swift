@@ -20,6 +20,8 @@ package struct SessionContext {
     /// Whether flow control limits the rate of write transactions.
     package var isThrottling = false
     package var mayHaveTemporaryIndex = false
+    /// Whether the session's last reply was an error or had warnings.
+    package var hadConditions: Bool = false
 
     package init(node: NodeConditions, connection: LocalConnection, applied: Position, lastRequest: UInt64, nowMs: Int) {
         (self.node, self.connection, self.appliedPosition, self.lastRequestNumber, self.nowMs) = (node, connection, applied, lastRequest, nowMs)

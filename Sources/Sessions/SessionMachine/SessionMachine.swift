@@ -80,6 +80,8 @@ package struct SessionMachine {
         var isDivertedRead = false
         /// Whether the master has failed to run that read.
         var mustReadLocally = false
+        /// Whether the statement is the first write of a local snapshot, which the master must begin again.
+        var movesSnapshot: Bool = false
     }
 
     /// The fallback for a read whose position the local database does not reach in time.
@@ -139,7 +141,9 @@ package struct SessionMachine {
             }
         }
         var context = context
-        let change = state.adaptToNodeChanges(context.node, &context.connection, before: verdict.statement?.classification ?? Classification())
+        let carried = state.adoptCarriedVariables(&context.connection)
+        var change = state.adaptToNodeChanges(context.node, &context.connection, before: verdict.statement?.classification ?? Classification())
+        if !carried.isEmpty { change.adjustments = carried + change.adjustments }
         let actions = change.error.map { replyWithError($0) } ?? admitStatement(verdict, context)
         return change.adjustments.isEmpty ? actions : change.adjustments.map(Action.adjust) + actions
     }
@@ -220,7 +224,6 @@ package struct SessionMachine {
             guard let write = commit.autocommit else { return replyWithOK(at: position) }
             guard var result = write.result else { return replyWithError(.committedWithoutResult) }
             result.position = position
-            if result.insertID != 0 { state.local.lastInsertID = result.insertID }
             state.recordRecoveredWrite(result)
             return reply(.ok(result))
         case .rolledBack:
@@ -310,6 +313,7 @@ package struct SessionMachine {
         }
         // Check for a kill only after recording the ID. The rest of a killed statement's transaction is then refused, not run without the ID.
         if isKilled(statement) { return replyWithError(.interrupted) }
+        if !request.hasLocalCounts, state.lacksDiagnostics(for: statement, context) { return replyWithError(.diagnosticsLost) }
         let adjustments = state.applyDefaultAutocommit(before: statement, context)
         let actions = dispatch(statement, context)
         return adjustments.isEmpty ? actions : adjustments.map(Action.adjust) + actions
@@ -374,9 +378,9 @@ package struct SessionMachine {
             state.abandonLocalTransaction()
             return [.adjust(.suspendLocalConnection)] + retryStatement(context)
         case .outOfSnapshot:
-            let canMove = state.abandonSnapshot(before: statement.classification)
-            return [.adjust(.suspendLocalConnection)]
-                + (canMove ? forwardToMaster(statement, after: [.beginSnapshot], context) : replyWithError(.snapshotOnSlave))
+            guard let position = state.abandonSnapshot() else { return [.adjust(.suspendLocalConnection)] + loseSnapshot(statement) }
+            request.movesSnapshot = true
+            return [.adjust(.suspendLocalConnection)] + forwardToMaster(statement, after: [.beginSnapshot(position)], context)
         case .afterSwitchover: return backOff(context) ?? refuse(statement, .switchoverInProgress)
         case .afterPosition(let wait):
             phase = .awaitingGTID(statement, wait)
@@ -389,6 +393,11 @@ package struct SessionMachine {
             return replyWithError(.noLongerMaster)
         case .refused(let error): return replyWithError(error)
         }
+    }
+
+    private mutating func loseSnapshot(_ statement: Statement) -> [Action] {
+        state.snapshotLost(before: statement.classification)
+        return replyWithError(.snapshotOnSlave)
     }
 
     /// A transaction waits before its first write, when it has no row locks that others would wait for.
@@ -477,7 +486,7 @@ package struct SessionMachine {
         execution.options = request.options
         do throws(ReplyError) {
             execution.transactionIDPlan = try state.prepareLocalExecution(
-                statement.classification, id: request.transactionID, role: context.node.role)
+                statement.classification, id: request.transactionID, role: context.node.role, applied: context.appliedPosition)
         } catch {
             return replyWithError(error)
         }
@@ -499,12 +508,15 @@ package struct SessionMachine {
         let (refusal, ending): (ReplyError.Code?, Reply)
         switch outcome {
         case .succeeded:
+            state.recordDiagnostics(of: statement)
             state.transactionIDs.clearMissingID()
             if let before = request.modeBeforeSetting, context.connection.lexicalMode != before {
                 state.forwarding.lexicalModeChanged(to: context.connection.lexicalMode)
             }
             return reply(.alreadyWritten)
-        case .failed(let code): (refusal, ending) = (code, .alreadyWritten)
+        case .failed(let code):
+            if code == nil { state.recordDiagnostics(of: statement) }
+            (refusal, ending) = (code, .alreadyWritten)
         case .rejected(let error):
             // The database refused a write as read-only. A retry can help only if this node is master or its role has just changed.
             let mayHaveChanged = context.node.role == .master || context.node.roleChangeCount != state.seenRoleChangeCount
@@ -527,10 +539,15 @@ package struct SessionMachine {
 
     private mutating func concludeForwarding(_ statement: Statement, _ outcome: ExecutionOutcome, _ context: SessionContext) -> [Action] {
         switch outcome {
+        // Another attempt would run the write under autocommit.
+        case .masterUnreachable where request.movesSnapshot: return loseSnapshot(statement)
         case .masterUnreachable where request.isDivertedRead, .rejected where request.isDivertedRead:
             (request.isDivertedRead, request.mustReadLocally) = (false, true)
             return retryStatement(context)
-        case .masterUnreachable: if let wait = backOff(context) { return wait }
+        case .masterUnreachable:
+            // A view can hide a write in a query.
+            if state.forwarding.mayHaveRunLostStatement, statement.classification.isPlainRead { request.options.isRepetition = true }
+            if let wait = backOff(context) { return wait }
         case .commitInDoubt(let id, let lostOtherState, let write):
             let commit = LostCommit(
                 id: id, lostOtherState: lostOtherState,
@@ -539,7 +556,8 @@ package struct SessionMachine {
             request.masterWaitDeadlineMs = commit.deadlineMs
             phase = .resolvingCommit(statement, commit)
             return [.lookUpCommit(id, afterMs: 0)]
-        case .succeeded, .failed, .rejected, .connectionLost, .stateLost: break
+        case .succeeded, .failed(.database?): state.recordDiagnostics(of: statement)
+        case .failed, .rejected, .connectionLost, .stateLost: break
         }
         state.recordForwardingLoss(outcome, statement.classification)
         return switch outcome {

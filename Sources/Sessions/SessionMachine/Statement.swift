@@ -31,6 +31,14 @@ package final class Statement: Sendable {
             && classification.sessionFacts.isSubset(of: facts)
     }
 
+    /// Whether the statement is a query, or may contain one. Other statements leave `FOUND_ROWS()` as it is.
+    package var setsFoundRows: Bool {
+        let kind = classification
+        if kind.statementCount > 1 || !kind.sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]) { return true }
+        guard kind.classes.isSubset(of: [StatementClasses(.read), StatementClasses(.lockingRead)]) else { return false }
+        return !kind.sessionFacts.contains(.readsDiagnostics) || !readsOnlyWarnings
+    }
+
     /// Whether the statement is a single USE.
     package var onlyChangesDatabase: Bool { classification.database != nil && classification.statementCount == 1 }
 

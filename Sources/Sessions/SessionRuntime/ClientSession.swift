@@ -40,6 +40,7 @@ package final class ClientSession: IterationEndWork {
     private var inputHasEnded = false
     private var isReadingPaused = false
     private var waitTimeoutTimer: TimerID?
+    private var variableCarrier: UserVariableCarrier?
 
     init(_ environment: SessionEnvironment, _ client: any FrontEnd, _ replies: any ReplySink, onEnd: @escaping (UInt64) -> Void) {
         (self.client, self.onEnd, pipeline) = (client, onEnd, RequestPipeline(environment))
@@ -226,9 +227,14 @@ package final class ClientSession: IterationEndWork {
             scope.state.sessionBegan(options, isDriver: isDriver, environment.conditions)
             scope.state.usesTLS = identity.negotiatedTLS != nil
             answer([])
-        case .identity(let id, let isBoundToMaster, let lastInsertID):
+        case .identity(let forwarded):
             guard scope.state.isForwarded else { return answer(ReplyError(.badRequest, "only another node may send this request")) }
-            (scope.forwardedID, scope.state.isBoundToMaster, scope.localState.lastInsertID) = (id, isBoundToMaster, lastInsertID)
+            (scope.forwardedIdentity, scope.state.isBoundToMaster) = (forwarded, forwarded.isBoundToMaster)
+            scope.localState.lastInsertID = forwarded.lastInsertID
+            if forwarded.mayHaveLostSequenceValues {
+                scope.localState.sequenceValues.recordPossibleDraw(at: .anotherNode)
+                scope.localState.sequenceValues.masterChanged()
+            }
             answer([])
         case .runOptions(let options):
             (statementDriver.nextOptions, scope.isReplaying) = (options, options.pinnedValues != nil)
@@ -306,6 +312,7 @@ package final class ClientSession: IterationEndWork {
     /// - Parameter holdsReplayable: whether a transaction that can be replayed stops here, and no longer counts.
     func activeWork(endingReaderAfterMs idleMs: Int, holdsReplayable: Bool) -> ActiveWork? {
         let (connection, isReplayable) = (statementDriver.localExecutor.connection, statementDriver.replayer.canSurviveSwitchover)
+        if carriesVariables(graceMs: idleMs) { return ActiveWork(connectionID: connection.currentConnection?.connectionID ?? 0, isReplayable: true) }
         if holdsReplayable, isReplayable {
             scope.state.isHeldForSwitchover = true
             return nil
@@ -321,6 +328,16 @@ package final class ClientSession: IterationEndWork {
         // The holder of a named lock gets that time to release it, and is then disconnected before the new master can grant it again.
         if !isActive, let beganMs = environment.switchoverBeganAtMs, EventLoop.nowMs() - beganMs >= idleMs { namedLocksLost() }
         return work
+    }
+
+    /// Turns the session's user variables into settings, which outlive a switchover. Returns whether that is still in progress.
+    private func carriesVariables(graceMs: Int) -> Bool {
+        guard scope.state.needsVariablesCarried, !scope.state.isForwarded || scope.forwardedIdentity?.level ?? .statements >= .checkedReplay
+        else { return false }
+        let carrier = variableCarrier ?? UserVariableCarrier(scope, statementDriver)
+        variableCarrier = carrier
+        let isInGrace = EventLoop.nowMs() - (environment.switchoverBeganAtMs ?? 0) < graceMs
+        return carrier.carry(waitsForStatement: isInGrace) { [weak self] in if let self { slaveReplies?.sendCarriedVariables(makeReport()) } }
     }
 
     /// The session in the process list. Nil for one that has not logged in, and for the master's idle half of a slave's session.

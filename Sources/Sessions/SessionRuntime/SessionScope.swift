@@ -15,7 +15,8 @@ final class SessionScope {
     /// This node's number for the session, which is part of its ID.
     let number: UInt32
     /// On the master: the ID that a forwarded session has on its slave. A slave of release 0.1.0 does not send it.
-    var forwardedID: SessionID?
+    var forwardedID: SessionID? { forwardedIdentity?.id }
+    var forwardedIdentity: ForwardedIdentity?
     /// Whether the current request belongs to a replay, or finds out whether one is needed.
     var isReplaying = false {
         didSet {

@@ -33,6 +33,8 @@ final class StatementDriver {
     private(set) lazy var replayer = TransactionReplayer(scope, self)
     /// The options that a slave has sent for its next statement.
     var nextOptions = RunOptions()
+    /// The number of executions that have begun.
+    private(set) var executionCount: UInt = 0
     private let scope: SessionScope
     private var positionWait: AppliedPosition.WaitHandle?
 
@@ -50,6 +52,7 @@ final class StatementDriver {
             node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value,
             lastRequest: pipeline?.lastRequestNumber ?? 0,
             nowMs: EventLoop.nowMs())
+        context.hadConditions = scope.replies.hadConditions
         if environment.role == .slave {
             (context.acknowledgedPosition, context.unixTimeMs) = (environment.sharedState.sessions.acknowledgedPosition, WallClock.unixTimeMs())
             context.mayHaveTemporaryIndex = environment.sharedState.mayHaveTemporaryIndex.isSet
@@ -126,6 +129,7 @@ final class StatementDriver {
         case .execute(let execution):
             scope.replies.willExecute(execution, scope)
             replayer.executionBegan()
+            executionCount &+= 1
             executor(at: execution.location).execute(execution) { [self] in
                 perform(scope.machine.executionEnded($0, capturedRow: scope.replies.takeCapturedRow(), context))
             }

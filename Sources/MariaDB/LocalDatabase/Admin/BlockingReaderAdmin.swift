@@ -12,7 +12,7 @@ import MariaDBConnector
 
     private static let waitersSQL: String = """
         SELECT ID, LEFT(INFO, 10000) FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID() \
-        AND (USER = 'system user' OR USER = SUBSTRING_INDEX(USER(), '@', 1) AND INFO LIKE '%ALTER TABLE%\(TemporaryIndex.name)%') \
+        AND (USER = 'system user' OR USER = SUBSTRING_INDEX(USER(), '@', 1) AND INFO LIKE '%=\(TemporaryIndexAdmin.urgentWaitSeconds),%\(TemporaryIndex.name)%') \
         AND (STATE LIKE 'Waiting for %metadata lock' OR STATE = 'Waiting for table level lock' \
         OR ID IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX WHERE trx_state = 'LOCK WAIT'))
         """

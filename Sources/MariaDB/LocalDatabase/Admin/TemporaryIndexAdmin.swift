@@ -55,10 +55,11 @@ package struct TableKeys: Equatable, Sendable {
 @LoopActor package struct TemporaryIndexAdmin {
     package typealias Completion = @LoopActor (Result<Void, DatabaseError>) -> Void
 
+    /// A drop that waits this long for its lock is one for which `BlockingReaderAdmin` may end readers.
+    package nonisolated static let urgentWaitSeconds: Int = 86_400
+
     /// ER_BAD_DB_ERROR, ER_NO_SUCH_TABLE
     private static let missingTableErrorNumbers: Set<UInt32> = [1049, 1146]
-    private static let alterPrefix: String =
-        "SET STATEMENT sql_log_bin=0, innodb_strict_mode=0, system_versioning_alter_history=KEEP, lock_wait_timeout=86400 FOR ALTER TABLE"
 
     let connection: ControlConnection
 
@@ -67,7 +68,7 @@ package struct TableKeys: Equatable, Sendable {
         let condition = "TABLE_SCHEMA = \(Quoting.stringLiteral(name.database)) AND TABLE_NAME = \(Quoting.stringLiteral(name.table))"
         let indexes = """
             SELECT MAX(IF(SEQ_IN_INDEX = 1, COLUMN_NAME, NULL)), MAX(NON_UNIQUE = 1 OR NULLABLE = 'YES') = 0 FROM information_schema.STATISTICS \
-            WHERE \(condition) AND INDEX_TYPE = 'BTREE' GROUP BY INDEX_NAME
+            WHERE \(condition) AND INDEX_TYPE = 'BTREE' AND INDEX_NAME <> '\(TemporaryIndex.name)' GROUP BY INDEX_NAME
             """
         let columns = """
             SELECT COLUMN_NAME, DATA_TYPE, CHARACTER_MAXIMUM_LENGTH, CHARACTER_OCTET_LENGTH FROM information_schema.COLUMNS \
@@ -82,19 +83,25 @@ package struct TableKeys: Equatable, Sendable {
         }
     }
 
+    /// Fails if a reader or a prepared XA transaction holds the table for a second.
     package func create(on name: TableMap.Name, _ keys: TableKeys, done: @escaping Completion) {
         // The optimizer does not use an IGNORED index, so no query plan and no row order changes. The applier does use it.
         let change =
             "ADD INDEX IF NOT EXISTS \(TemporaryIndex.name) (\(keys.indexColumnsSQL ?? "")) IGNORED" + (keys.isInnoDB ? ", ALGORITHM=NOCOPY" : "")
-        connection.runInOrder(["\(Self.alterPrefix) \(Self.quoted(name)) \(change)"], done: done)
+        connection.runInOrder(["\(Self.alter(name, waitSeconds: 1)) \(change)"], done: done)
     }
 
-    package func drop(on name: TableMap.Name, done: @escaping Completion) {
-        connection.query("\(Self.alterPrefix) \(Self.quoted(name)) DROP INDEX IF EXISTS \(TemporaryIndex.name)") { result in
+    package func drop(on name: TableMap.Name, waitSeconds: Int, done: @escaping Completion) {
+        connection.query("\(Self.alter(name, waitSeconds: waitSeconds)) DROP INDEX IF EXISTS \(TemporaryIndex.name)") { result in
             if case .failure(let error) = result, !Self.missingTableErrorNumbers.contains(error.number) { return done(.failure(error)) }
             done(.success(()))
         }
     }
 
-    private static func quoted(_ name: TableMap.Name) -> String { "\(Quoting.identifier(name.database)).\(Quoting.identifier(name.table))" }
+    private static func alter(_ name: TableMap.Name, waitSeconds: Int) -> String {
+        """
+        SET STATEMENT sql_log_bin=0, innodb_strict_mode=0, system_versioning_alter_history=KEEP, lock_wait_timeout=\(waitSeconds), \
+        innodb_lock_wait_timeout=\(min(waitSeconds, 1)) FOR ALTER TABLE \(Quoting.identifier(name.database)).\(Quoting.identifier(name.table))
+        """
+    }
 }

@@ -1,6 +1,7 @@
 import ClusterModel
 import EventLoop
 import MariaDBConnector
+import StatementGate
 
 /// The tables and global variables of a database that matter for replication. The survey reads no rows of any table.
 package struct DatabaseSurvey: Sendable {
@@ -32,6 +33,14 @@ package struct DatabaseSurvey: Sendable {
         SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.STATISTICS WHERE NON_UNIQUE = 0 AND \(userSchemas) \
         GROUP BY BINARY TABLE_SCHEMA, BINARY TABLE_NAME, INDEX_NAME, TABLE_SCHEMA, TABLE_NAME HAVING MAX(NULLABLE) = ''
         """,
+        """
+        SET STATEMENT sql_mode='' FOR SELECT TABLE_SCHEMA, TABLE_NAME, \(TableColumn.catalogFields.joined(separator: ", ")) \
+        FROM information_schema.COLUMNS WHERE \(userSchemas) AND (DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER')
+        """,
+        """
+        SET STATEMENT sql_mode='' FOR SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS c \
+        WHERE NOT \(SequenceRepair.repairableCondition) AND \(SequenceRepair.columnCondition)
+        """,
     ]
     private static let timeoutMs: Int = 60_000
 
@@ -39,6 +48,8 @@ package struct DatabaseSurvey: Sendable {
     /// The tables without a primary key or a unique key on `NOT NULL` columns, largest first.
     package let keylessTables: [Table]
     package let nonTransactionalTables: [Table]
+    /// The tables that MariaDB replicates wrongly, each with the column that causes it and an explanation.
+    package let divergingTables: [(name: String, problem: String)]
     package let innoDBBytes: Int
 
     private init(_ results: [[[String?]]]) {
@@ -48,6 +59,16 @@ package struct DatabaseSurvey: Sendable {
         variables = results[0].map { ($0[0] ?? "", $0[1] ?? "") }
         keylessTables = tables.filter { !keyed.contains(name($0)) }.map(table)
         nonTransactionalTables = tables.filter { $0[3] != "YES" }.map(table)
+        let unlogged =
+            "the server may not log the sequence values that this default draws, so a new master may repeat them; call NEXTVAL() in a "
+            + "BEFORE INSERT trigger instead"
+        let sequenceTables = results[4].map { (name($0), "\(Quoting.identifier($0[2] ?? "")): \(unlogged)") }
+        divergingTables =
+            sequenceTables
+            + Dictionary(grouping: results[3], by: name).sorted { $0.key < $1.key }.compactMap { table, rows in
+                let hazard = ColumnHazards(rows.map { TableColumn(row: Array($0.dropFirst(2))) }).reasons.first
+                return hazard.map { (table, "\(Quoting.identifier($0.column)): \($0.reason.explanation)") }
+            }
         innoDBBytes = tables.filter { $0[2] == "InnoDB" }.compactMap { $0[4].flatMap { Int($0) } }.reduce(0, +)
     }
 

@@ -50,6 +50,8 @@ import SystemIO
                 for table in survey.keylessTables.prefix(Inspection.tablesListedMax) { facts[.keyless, table.name] = table.engine }
                 for table in survey.nonTransactionalTables.prefix(Inspection.tablesListedMax) { facts[.nonTransactional, table.name] = table.engine }
                 (facts[.keylessTableCount], facts[.nonTransactionalTableCount]) = (survey.keylessTables.count, survey.nonTransactionalTables.count)
+                for table in survey.divergingTables.prefix(Inspection.tablesListedMax) { facts[.diverging, table.name] = table.problem }
+                facts[.divergingTableCount] = survey.divergingTables.count
                 facts[.tableBytes] = survey.innoDBBytes
             }
             finish(facts, done)

@@ -185,7 +185,9 @@ import SessionRuntime
             : .slave(journalEnd: context.replicationLog.journal?.writtenPosition ?? .start)
         ExistingDataCheck(context: context, use: use) { [self] outcome in
             switch outcome {
-            case .ready(let position): handToRole(at: position)
+            case .ready(let position):
+                guard role == .master else { return handToRole(at: position) }
+                SequenceRepair(database, context.log).run { [self] in handToRole(at: position) }
             case .retry(let reason): retryPreparation(reason)
             case .refused(let reason): node.fail(reason)
             }

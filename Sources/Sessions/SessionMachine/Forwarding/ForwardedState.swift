@@ -1,4 +1,5 @@
 package import ClusterModel
+package import MySQLProtocol
 package import StatementGate
 
 /// The state that a slave's session has on the master, and the settings that any new connection of the session must replay.
@@ -15,8 +16,10 @@ package struct ForwardedState {
     var preparedStatements = PreparedStatements()
     /// Whether the session has set a variable or a database on the master only.
     var hasMasterOnlySettings = false
-    /// Whether the open transaction may have changed data.
-    var hasWritten = false
+    /// The master's report on the open transaction.
+    var transactionWrites: TransactionWrites = []
+    /// The number of times that the session has lost its connection on the master, or the diagnostics in it.
+    var diagnosticsLossCount: Int = 0
     /// Whether state was lost with the connection and no reply has reported that yet.
     var isLossUnreported = false
 
@@ -30,7 +33,8 @@ package struct ForwardedState {
     var mayHaveLastValues: Bool { lastWritePosition > .start || pins.contains(.lastValues) }
 
     mutating func connectionClosed() {
-        (pins, lexicalMode, preparedStatements, hasMasterOnlySettings, hasWritten) = ([], nil, PreparedStatements(), false, false)
+        (pins, lexicalMode, preparedStatements, hasMasterOnlySettings, transactionWrites) = ([], nil, PreparedStatements(), false, [])
+        diagnosticsLossCount += 1
     }
 }
 
@@ -45,6 +49,8 @@ package struct MasterSessionReport: Equatable {
         package var settings: [SessionSetting]
 
         package var values: PinnedValues
+        /// A master of release 0.2.0 does not report these.
+        package var writes: TransactionWrites?
 
         package init(hasUncopiedVariables: Bool, lastInsertID: UInt64, settings: [SessionSetting], values: PinnedValues = PinnedValues()) {
             (self.hasUncopiedVariables, self.lastInsertID, self.settings, self.values) = (hasUncopiedVariables, lastInsertID, settings, values)

@@ -78,9 +78,15 @@ package struct ForwardingMachine {
     /// The details of the last report, until `statementEnded` applies them.
     private var reportedDetails: MasterSessionReport.Details?
     private var hasLostNamedLocks = false
-    /// Whether the master knows `RunOptions`, which release 0.1.0 does not.
-    private var acceptsOptions = false
+    private var masterLevel: ForwardingLevel = .statements
+    /// Whether the master has sent user variables that the session's local connection lacks.
+    private var hasCarriedVariables: Bool = false
+    /// Whether the last statement was lost on its way, so that it may have run.
+    private(set) var mayHaveRunLostStatement: Bool = false
 
+    private var acceptsOptions: Bool { masterLevel >= .runOptions }
+    /// The state that the client believes it has on the master, including any whose loss it has yet to learn of.
+    var believedPins: PinReasons { session.isLossUnreported ? session.pins.union(unrecordedLostPins) : session.pins }
     package var isIdle: Bool { currentExchange == nil }
     /// Whether the master may be running the client's request.
     package var isRequestInFlight: Bool { connectionPhase == .open && currentExchange?.steps.first?.isReplyRelayed == true }
@@ -88,6 +94,7 @@ package struct ForwardingMachine {
     // MARK: Requests
 
     package mutating func execute(_ execution: Execution, for client: ClientSettings) -> [Action] {
+        mayHaveRunLostStatement = false
         if session.isLossUnreported {
             session.isLossUnreported = false
             return [.finish(.stateLost)]
@@ -127,15 +134,16 @@ package struct ForwardingMachine {
         currentExchange?.replyEnd = nil
         currentExchange?.hasRelayedReply = false
         let actions: [Action] = step.isReplyRelayed && currentExchange?.isInterrupted == true ? [.send(step), .sendInterrupt] : [.send(step)]
-        guard let options = currentExchange?.options, options != RunOptions() else { return actions }
+        guard var options = currentExchange?.options, options != RunOptions() else { return actions }
         guard case .statement = step else {
             // The master delays other sessions' inserts during every step of a replay.
             let isAnnounced = options.pinnedValues != nil && acceptsOptions
             return isAnnounced ? [.sendOptions(RunOptions(pinnedValues: PinnedValues()))] + actions : actions
         }
+        if masterLevel < .checkedReplay { options.pinnedValues?.insertID = 0 }
         if acceptsOptions { return [.sendOptions(options)] + actions }
         currentExchange?.options = RunOptions()
-        return options.isRepetition ? finishExchange(.rejected(.masterConnectionLost)) : actions
+        return options.isRepetition || options.pinnedValues != nil ? finishExchange(.rejected(.masterConnectionLost)) : actions
     }
 
     private mutating func finishExchange(_ outcome: ExecutionOutcome) -> [Action] {
@@ -151,14 +159,14 @@ package struct ForwardingMachine {
     }
 
     /// Returns nil if no greeting was sent, which is a protocol violation.
-    package mutating func greetingAccepted(acceptsIdentity: Bool = false) -> [Action]? {
+    package mutating func greetingAccepted(level: ForwardingLevel = .statements) -> [Action]? {
         guard case .greeting? = currentExchange?.steps.first else { return nil }
         replayProgress.recordSuccess(.greeting)
-        acceptsOptions = acceptsIdentity
+        masterLevel = level
         currentExchange?.steps.removeFirst()
         // A login resets the session on the master, so the identity follows it.
         let index = if case .login? = currentExchange?.steps.first { 1 } else { 0 }
-        if acceptsIdentity { currentExchange?.steps.insert(.identity, at: index) }
+        if acceptsOptions { currentExchange?.steps.insert(.identity, at: index) }
         return sendNextStep()
     }
 
@@ -176,6 +184,19 @@ package struct ForwardingMachine {
 
     package mutating func resultAnnounced(_ result: ResultEnd) { currentExchange?.announcedResult = result }
 
+    /// Before a switchover, the master has turned the session's user variables into settings. No request causes this report.
+    package mutating func variablesCarried(_ report: MasterSessionReport) {
+        guard let details = report.details, !details.hasUncopiedVariables else { return }
+        recordMastersSettings(details.settings)
+        (session.pins, session.hasMasterOnlySettings, hasCarriedVariables) = (report.pins, false, true)
+        session.diagnosticsLossCount += 1
+    }
+
+    mutating func takeCarriedVariables() -> Bool {
+        defer { hasCarriedVariables = false }
+        return hasCarriedVariables
+    }
+
     /// Completes a step when the master reports the session's state, as it does after every reply. Returns nil if no reply came first.
     package mutating func sessionStateReported(_ report: MasterSessionReport) -> [Action]? {
         guard let current = currentExchange, let step = current.steps.first, let end = current.replyEnd else { return nil }
@@ -188,7 +209,9 @@ package struct ForwardingMachine {
         // An error from the master's node may mean that the session's database connection there was lost, although this connection is intact.
         if case .node? = current.error?.code { unrecordedLostPins.formUnion(session.masterOnlyPins.subtracting(pins)) }
         (session.pins, session.lexicalMode, reportedDetails) = (pins, report.lexicalMode, report.details)
+        session.transactionWrites = report.details?.writes ?? (pins.contains(.transaction) ? .unreported : [])
         if current.error?.code == .node(.connectionLost), pins.isEmpty {
+            session.diagnosticsLossCount += 1
             replayProgress.databaseStateLost()
             (session.isAutocommitOff, session.preparedStatements, session.hasMasterOnlySettings) = (false, PreparedStatements(), false)
         }
@@ -201,6 +224,10 @@ package struct ForwardingMachine {
         }
         if let error = current.error { return precedingStepRejected(step, error) }
         if case .outcome = step { return finishExchange(Self.outcome(end)) }
+        if case .beginSnapshot(let position) = step, case .result(let result) = end, result.position != position {
+            // Another transaction has committed since the client began its snapshot.
+            return abandonConnection(reason: "the snapshot cannot move")
+        }
         replayProgress.recordSuccess(step)
         return sendNextStep()
     }
@@ -266,6 +293,7 @@ package struct ForwardingMachine {
         // Any other hidden error means that the statement did not run.
         let didNotRun = !current.hasRelayedReply && !current.isCommitInDoubt && (current.replyEnd != nil || current.isIdempotent)
         guard current.isStatement, !didNotRun else {
+            mayHaveRunLostStatement = current.isStatement && current.replyEnd == nil
             return abandonConnection(reason: current.error.map { "the master answered \($0.codeAndMessage)" } ?? reason)
         }
         let wasAutocommitOff = session.isAutocommitOff
@@ -296,7 +324,7 @@ package struct ForwardingMachine {
 
     private mutating func resetConnectionState() {
         if session.pins.contains(.advisoryLocks) { hasLostNamedLocks = true }
-        (connectionPhase, replayProgress, reportedDetails, acceptsOptions) = (.closed, ReplayProgress(), nil, false)
+        (connectionPhase, replayProgress, reportedDetails, masterLevel) = (.closed, ReplayProgress(), nil, .statements)
         session.connectionClosed()
     }
 
@@ -332,12 +360,21 @@ package struct ForwardingMachine {
     }
 
     /// Called when the outcome of a lost COMMIT is known. If other state was lost too, the next statement reports that.
-    mutating func commitResolved(lostOtherState: Bool) { (unrecordedLostPins, session.isLossUnreported) = ([], lostOtherState) }
+    mutating func commitResolved(lostOtherState: Bool) {
+        (unrecordedLostPins, session.isLossUnreported) = (lostOtherState ? .variables : [], lostOtherState)
+    }
 
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }
 
     /// Records settings that a local statement made. The master receives them before the next forwarded statement.
     mutating func record(_ settings: [SessionSetting]) { for setting in settings { session.settings.add(setting) } }
+
+    /// Records settings that the master's side of the session has already.
+    private mutating func recordMastersSettings(_ settings: [SessionSetting]) {
+        let hadAllSettings = replayProgress.settingsVersion == session.settings.version
+        record(settings)
+        if hadAllSettings { replayProgress.settingsVersion = session.settings.version }
+    }
 
     /// A local SET changed the lexical mode, which the master's side will have once it receives that setting.
     mutating func lexicalModeChanged(to mode: LexicalMode) { if session.lexicalMode != nil { session.lexicalMode = mode } }
@@ -348,14 +385,11 @@ package struct ForwardingMachine {
     mutating func statementEnded(_ statement: Statement, succeeded: Bool, canCopySettings: Bool) -> MasterSessionReport.Details? {
         let (kind, details) = (statement.classification, reportedDetails.take())
         if let details {
-            let hadAllSettings = replayProgress.settingsVersion == session.settings.version
-            record(details.settings)
-            if hadAllSettings { replayProgress.settingsVersion = session.settings.version }
+            recordMastersSettings(details.settings)
             if details.hasUncopiedVariables || !details.settings.isEmpty && !canCopySettings { session.hasMasterOnlySettings = true }
         }
         guard succeeded else { return details }
         session.preparedStatements.recordPreparations(kind)
-        session.hasWritten = session.pins.contains(.transaction) && (session.hasWritten || kind.mayChangeData)
         if let database = kind.database { replayProgress.recordSuccess(.database(database)) }
         if case .setAutocommit? = kind.transactionVerb {
             session.isAutocommitOff = session.pins.contains(.autocommitOff) && (details != nil || statement.setsOnlyAutocommit)

@@ -18,8 +18,8 @@ package enum ForwardingStep {
     case transactionID(TransactionID)
     /// The ID that the node gives to the open transaction before its COMMIT.
     case commitID(TransactionID)
-    /// Begins the transaction that the slave had begun locally.
-    case beginSnapshot
+    /// Begins the snapshot that the slave had begun locally at this position.
+    case beginSnapshot(Position)
     case statement(Statement)
     case closeCursor(UInt32)
     /// The `.outcome` command. `isForClient` is false if the node asks for its own use, and the client then does not see the reply.

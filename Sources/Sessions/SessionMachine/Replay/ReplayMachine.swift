@@ -67,7 +67,7 @@ package struct ReplayMachine {
 
     private var isRequestRepeatable: Bool {
         guard let request, let kind = classification else { return false }
-        return request.form.isPreparation || !kind.mayCommitTransaction || kind.beginsTransaction && record?.hasWritten == false
+        return request.form.isPreparation || !kind.mayCommitTransaction || kind.beginsTransaction && record?.mayHaveWritten == false
     }
 
     // MARK: Recording
@@ -105,17 +105,18 @@ package struct ReplayMachine {
         case .idle, .awaitingChange: return nil
         case .replaying(let index):
             if reply.heldError != nil { return awaitChange(.replayFailed, node, nowMs: nowMs) }
-            guard reply.checksum == record?.entries[index].checksum, !reply.isIncomplete else { return fail() }
+            guard reply.checksum == record?.entries[index].checksum, !reply.isIncomplete, !state.transactionWrites.contains(.nonTransactional)
+            else { return fail() }
             return replay(from: index + 1)
         case .running:
             guard let error = reply.heldError else {
-                if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.errorCode != nil }
+                if hasExecuted, request?.form.isPreparation == false { hasLastStatementFailed = reply.error != nil }
                 extendRecord(reply, values, state)
                 (phase, request) = (.idle, nil)
                 return nil
             }
             // A transaction that has not written has nothing to commit.
-            let commitsNothing = classification?.transactionVerb == .commit(chain: false) && record?.hasWritten == false
+            let commitsNothing = classification?.transactionVerb == .commit(chain: false) && record?.mayHaveWritten == false
             let isSafe = isRequestRepeatable || error.isRolledBack || commitsNothing && classification?.statementCount == 1
             guard isSafe, !state.isForwarded, classification?.rollsBack == false else { return giveUp(error) }
             return awaitChange(error, node, nowMs: nowMs)
@@ -133,7 +134,7 @@ package struct ReplayMachine {
         }
         // Pinning would overwrite the counts that the statement reads.
         if kind.transactionVerb != nil || kind.sessionFacts.contains(.readsDiagnostics) { values = PinnedValues() }
-        if record?.append(request.sql, request.form, kind, reply, values) == false { record = nil }
+        if record?.append(request, kind, reply, values, state.transactionWrites) == false { record = nil }
     }
 
     // MARK: Replaying

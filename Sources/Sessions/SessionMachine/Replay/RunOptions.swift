@@ -2,11 +2,14 @@ package import ClusterModel
 
 /// The values that would differ if a statement ran again.
 package struct PinnedValues: Equatable, Sendable {
+    /// The server's generator works modulo this number, and is uniform only if its two seeds cover that whole range.
+    private static let randomModulus: UInt64 = 0x3fff_ffff
+
     /// The master's time at the statement's start, or 0 if it is unknown.
     package var unixTimeMicroseconds: UInt64
     /// The seed of RAND(), or 0 if the node chose none.
     package var randomSeed: UInt64
-    /// The first AUTO_INCREMENT value, or 0.
+    /// The insert ID of the first run, or 0. The master pins it only for a `PlainInsert` whose table alone draws AUTO_INCREMENT values.
     package var insertID: UInt64
 
     package init(unixTimeMicroseconds: UInt64 = 0, randomSeed: UInt64 = 0, insertID: UInt64 = 0) {
@@ -22,7 +25,9 @@ package struct PinnedValues: Equatable, Sendable {
             pins.append("timestamp=\(unixTimeMicroseconds / 1_000_000).\(fraction)4")
             defaults.append("timestamp=DEFAULT")
         }
-        if randomSeed != 0 { pins.append("rand_seed1=\(randomSeed & 0x1fff_ffff), rand_seed2=\(randomSeed >> 35)") }
+        if randomSeed != 0 {
+            pins.append("rand_seed1=\(randomSeed % Self.randomModulus), rand_seed2=\(randomSeed / Self.randomModulus % Self.randomModulus)")
+        }
         if insertID != 0 {
             pins.append("insert_id=\(insertID)")
             // A statement that gives its own ID leaves the value for the next one.
@@ -36,7 +41,7 @@ package struct PinnedValues: Equatable, Sendable {
 package struct RunOptions: Equatable, Sendable {
     /// Set if the statement is a replay of one that has been answered.
     package var pinnedValues: PinnedValues?
-    /// Whether a former master may have run the statement, so that it must not change a non-transactional table.
+    /// Whether a former master may have run the statement without reporting what it wrote, so that it must not reach a lasting write.
     package var isRepetition: Bool
     /// The ID to store with an autocommit write, by which its slave can find out whether it committed.
     package var outcomeID: TransactionID?

@@ -4,10 +4,10 @@ import StatementGate
 
 /// A summary of the reply to one statement.
 package struct ReplySummary: Equatable {
-    /// A checksum of the rows, the counts, the insert IDs and the error number.
+    /// A checksum of the rows, the column names, the counts, the insert IDs and the messages.
     package var checksum: UInt64 = 0
     package var insertID: UInt64 = 0
-    package var errorCode: ReplyError.Code?
+    package var error: ReplyError?
     /// Whether the reply has a part that the checksum does not cover.
     package var isIncomplete = false
     /// Whether the client has received any part.
@@ -25,19 +25,19 @@ package struct TransactionRecord {
         package let form: StatementForm
         package let values: PinnedValues
         let checksum: UInt64
+        /// Whether the server has reported that the statement wrote to transactional tables only.
+        package fileprivate(set) var isConfirmed: Bool = false
     }
 
     package static let bytesMax: Int = 1 << 20
     private static let entryOverheadBytes: Int = 64
-    /// These errors depend on timing or end the transaction: ER_LOCK_WAIT_TIMEOUT, ER_LOCK_TABLE_FULL, ER_LOCK_DEADLOCK, ER_CHECKREAD,
-    /// ER_QUERY_INTERRUPTED and ER_STATEMENT_TIMEOUT.
-    private static let unrepeatableErrors: [ReplyError.Code] = [1205, 1206, 1213, 1020, 1317, 1969].map { .database($0) }
 
     let checkpoint: SessionCheckpoint
     /// The value of `NodeConditions.masterGeneration` when the transaction began on its current master.
     var masterGeneration: Int
     private(set) var entries: [Entry] = []
-    private(set) var hasWritten = false
+    /// It is false only if the server has reported that the transaction wrote nothing.
+    private(set) var mayHaveWritten: Bool = false
     private var hasBeginStatement = false
     private var byteCount = 0
 
@@ -47,25 +47,58 @@ package struct TransactionRecord {
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
 
     /// Returns false if the transaction can no longer be replayed.
-    mutating func append(_ sql: [UInt8], _ form: StatementForm, _ kind: Classification, _ reply: ReplySummary, _ values: PinnedValues) -> Bool {
-        if case .node? = reply.errorCode { return false }
-        if let code = reply.errorCode, Self.unrepeatableErrors.contains(code) { return false }
+    ///
+    /// - Parameter writes: the server's report on the transaction after the statement.
+    mutating func append(
+        _ request: ReplayMachine.Request, _ kind: Classification, _ reply: ReplySummary, _ values: PinnedValues, _ writes: TransactionWrites
+    ) -> Bool {
         // A BEGIN commits whatever came before it.
-        let mayCommit = kind.beginsTransaction ? hasWritten : kind.mayCommitTransaction
-        guard !reply.isIncomplete, !mayCommit, !kind.endsTransaction, !kind.loadsFile, kind.database == nil,
-            !kind.changesSettings || kind.setsOnlyNextTransaction
+        guard kind.isRecordable, !(kind.beginsTransaction && mayHaveWritten), !writes.contains(.nonTransactional), !reply.isIncomplete,
+            reply.error?.endsOnlyStatement != false
         else { return false }
-        byteCount += sql.count + Self.entryOverheadBytes
-        if case .execution(let parameters) = form { byteCount += parameters.byteCount }
-        hasWritten = hasWritten || kind.mayChangeData
-        hasBeginStatement = hasBeginStatement || kind.beginsTransaction && reply.errorCode == nil
-        entries.append(Entry(sql: sql, form: form, values: values, checksum: reply.checksum))
+        byteCount += request.sql.count + Self.entryOverheadBytes
+        if case .execution(let parameters) = request.form { byteCount += parameters.byteCount }
+        mayHaveWritten = !writes.isEmpty
+        hasBeginStatement = hasBeginStatement || kind.beginsTransaction && reply.error == nil
+        entries.append(Entry(sql: request.sql, form: request.form, values: values, checksum: reply.checksum))
+        if !writes.contains(.unreported) {
+            for index in entries.indices.reversed() {
+                if entries[index].isConfirmed { break }
+                entries[index].isConfirmed = true
+            }
+        }
         return byteCount <= Self.bytesMax
     }
 }
 
+extension ReplyError {
+    /// Whether the error follows from the statement and the data alone, and leaves the transaction open. These are the SQLSTATE classes for
+    /// cardinality, data, constraints, syntax, views and SIGNAL, and ER_NO_DEFAULT_FOR_FIELD, ER_TRUNCATED_WRONG_VALUE_FOR_FIELD and
+    /// WARN_DATA_TRUNCATED.
+    fileprivate var endsOnlyStatement: Bool {
+        guard case .database(let number) = code else { return false }
+        return ["21", "22", "23", "42", "44", "45"].contains(sqlState.prefix(2)) || [1364, 1366, 1265].contains(number)
+    }
+}
+
 extension Classification {
+    private static let recordableClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
+    /// A statement with only these facts leaves nothing in the session that a second run would not leave too.
+    private static let recordableFacts: SessionFacts = [
+        .callsFunction, .callsSleepOrBenchmark, .readsLastInsertID, .setsLastInsertID, .readsConnectionID, .readsDiagnostics, .countsFoundRows,
+        .readsUserVariable, .advancesSequence, .readsLastSequenceValue, .setsForStatement, .listsVariables, .readsNamedLocks,
+    ]
+
     var beginsTransaction: Bool { if case .begin? = transactionVerb { statementCount == 1 } else { false } }
     var setsOnlyNextTransaction: Bool { sessionFacts.contains(.setsNextTransaction) && assignments.names.isEmpty && statementCount == 1 }
-    fileprivate var loadsFile: Bool { classes.contains(.serverFiles) }
+
+    /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names a moment.
+    fileprivate var isRecordable: Bool {
+        if setsOnlyNextTransaction { return !mayCommitTransaction }
+        switch transactionVerb {
+        case .begin?, .savepoint?, .rollbackToSavepoint?, .releaseSavepoint?: return statementCount == 1 && sessionFacts.isEmpty
+        case .commit?, .rollback?, .setAutocommit?, .setCharacteristics?, .xa?: return false
+        case nil: return classes.isSubset(of: Self.recordableClasses) && sessionFacts.isSubset(of: Self.recordableFacts)
+        }
+    }
 }

@@ -1,4 +1,5 @@
 package import ClusterModel
+package import MySQLProtocol
 package import StatementGate
 
 /// The state that a session has in this node's own database.
@@ -8,6 +9,7 @@ package struct LocalState {
         package var pins: PinReasons = []
         fileprivate var transactionFeatures: TransactionFeatures = []
         fileprivate var hasWritten = false
+        fileprivate var transactionWrites: TransactionWrites = []
         fileprivate var resources = HeldResources()
 
         package init(pins: PinReasons = []) { self.pins = pins }
@@ -36,6 +38,9 @@ package struct LocalState {
     ]
     private static let readAndWriteClasses: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead), StatementClasses(.write)]
 
+    /// These facts explain a change of session state that the server reports.
+    private static let factsChangingSession: SessionFacts = [.temporaryTable, .preparesStatement, .deallocatesStatement, .opensHandler]
+
     private var connection = ConnectionState()
     package private(set) var transactionIDStatus = TransactionIDStatus.intact
     package private(set) var preparedStatements = PreparedStatements()
@@ -50,7 +55,13 @@ package struct LocalState {
     package var lastGTID: GTID?
     /// The counts of the last statement, if a query of the node's own has overwritten them in the connection.
     package var savedCounts: [String: Int64] = [:]
-    private(set) var hasUnreplayableSettings = false
+    package var sequenceValues: SequenceValues = SequenceValues()
+    /// The number of times that the session has lost or given up its connection, or the diagnostics in it.
+    private(set) var diagnosticsLossCount: Int = 0
+    /// Whether a routine or a trigger may have left more than user variables in the connection.
+    package private(set) var mayHaveRoutineState: Bool = false
+    private var hasUncopyableSettings: Bool = false
+    private var hasSetUserVariables: Bool = false
     private var wasLastStatementWrite = false
     /// The session state that was lost with a connection, until the loss is reported.
     private var unreportedLostPins: PinReasons = []
@@ -59,10 +70,17 @@ package struct LocalState {
     package var inTransaction: Bool { pins.contains(.transaction) }
     /// Whether the open transaction has changed data.
     package var hasWritten: Bool { connection.hasWritten }
+    var transactionWrites: TransactionWrites { connection.transactionWrites }
+    var hasUnreplayableSettings: Bool { hasUncopyableSettings || hasSetUserVariables }
     var transactionFeatures: TransactionFeatures { connection.transactionFeatures }
     var replaysAutocommitOff: Bool { settingsToReplay?.contains(Statement.autocommitOffSQL) ?? false }
     /// Whether the session is pinned to its connection only by settings that can be replayed on another.
     var isPinnedOnlyBySettings: Bool { !pins.isEmpty && pins.isSubset(of: [.variables, .autocommitOff]) && !hasUnreplayableSettings }
+    /// Whether user variables are the only state that keeps the session from moving to another connection.
+    var isPinnedOnlyByUserVariables: Bool {
+        (hasSetUserVariables || pins.contains(.assignedVariables)) && !hasUncopyableSettings
+            && pins.isSubset(of: [.variables, .assignedVariables, .autocommitOff, .lastValues])
+    }
 
     // MARK: Statements
 
@@ -75,7 +93,8 @@ package struct LocalState {
         if kind.transactionVerb == .setCharacteristics, !facts.contains(.setsNextTransaction) { connection.pins.insert(.variables) }
         guard !facts.isEmpty else { return }
 
-        if facts.contains(.setsUserVariable) { hasUnreplayableSettings = true }
+        if facts.contains(.setsUserVariable) { hasSetUserVariables = true }
+        if facts.contains(.callsRoutine) { mayHaveRoutineState = true }
         for (fact, pin) in Self.pinsAddedByFact where !facts.isDisjoint(with: fact) { connection.pins.insert(pin) }
         for (fact, pin) in Self.pinsRemovedByFact where facts.contains(fact) { connection.pins.remove(pin) }
     }
@@ -85,9 +104,11 @@ package struct LocalState {
     /// - Parameter changedSession: whether the server reported a change of session state.
     package mutating func recordSuccess(_ kind: Classification, changedSession: Bool) -> Bool {
         // A read or write changes the session only through a routine, or through SET STATEMENT, which restores its variables.
-        let isHiddenChange = changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses) && pins.isSubset(of: .lastValues)
+        let isHiddenChange =
+            changedSession && kind.classes.isSubset(of: Self.readAndWriteClasses) && kind.sessionFacts.isDisjoint(with: Self.factsChangingSession)
         let restoresItself = kind.sessionFacts.contains(.setsForStatement)
         if isHiddenChange, !restoresItself { connection.pins.insert(.assignedVariables) }
+        if changedSession, kind.mayChangeData { mayHaveRoutineState = true }
         preparedStatements.recordPreparations(kind)
         if kind.sessionFacts.contains(.deallocatesStatement), preparedStatements.isEmpty { connection.pins.remove(.preparedStatements) }
         return isHiddenChange && restoresItself
@@ -113,7 +134,10 @@ package struct LocalState {
     package mutating func functionAssignedVariables() { connection.pins.insert(.assignedVariables) }
 
     /// Removes the pin that `recordExecution` added for a routine.
-    package mutating func routineLeftNoState() { connection.pins.remove(.assignedVariables) }
+    package mutating func routineLeftNoState() {
+        connection.pins.remove(.assignedVariables)
+        mayHaveRoutineState = false
+    }
 
     /// A write under autocommit has used the characteristics of SET TRANSACTION.
     package mutating func nextTransactionEnded() { connection.pins.remove(.nextTransaction) }
@@ -123,13 +147,15 @@ package struct LocalState {
     package mutating func statementEnded() { hasRunStatement = true }
 
     /// Updates the pins from the connection's status after a statement.
-    package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, hasTransactionID: Bool) {
+    package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, writes: TransactionWrites) {
         if self.inTransaction, !inTransaction { connection.pins.remove(.nextTransaction) }
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }
         if !autocommit { connection.pins.insert(.autocommitOff) }
         if hasCursors { connection.pins.insert(.cursors) }
-        connection.hasWritten = inTransaction && (hasWritten || wasLastStatementWrite || hasTransactionID)
+        connection.transactionWrites = writes
+        // A locking read counts too, because other transactions may wait for it.
+        connection.hasWritten = inTransaction && (hasWritten || wasLastStatementWrite || !writes.isEmpty)
     }
 
     // MARK: Transaction IDs
@@ -141,7 +167,25 @@ package struct LocalState {
 
     // MARK: Settings
 
-    package mutating func recordUnreplayableSetting() { hasUnreplayableSettings = true }
+    package mutating func recordUnreplayableSetting() { hasUncopyableSettings = true }
+
+    /// The session's settings now have the values of its user variables.
+    mutating func userVariablesCopied() {
+        connection.pins.remove(.assignedVariables)
+        connection.pins.insert(.variables)
+        (hasSetUserVariables, mayHaveRoutineState) = (false, false)
+    }
+
+    /// A query of the node's own has overwritten the last statement's warnings and counts.
+    package mutating func diagnosticsLost() { diagnosticsLossCount += 1 }
+
+    /// Drops the pin for sequence values, because their use fails once they are lost.
+    mutating func masterChanged() {
+        connection.pins.remove(.lastValues)
+        sequenceValues.masterChanged()
+        diagnosticsLost()
+    }
+
     mutating func autocommitSwitchedOff() { connection.pins.insert(.autocommitOff) }
     mutating func autocommitMovedToMaster() { settingsToReplay?.removeAll { $0 == Statement.autocommitOffSQL } }
 
@@ -166,8 +210,9 @@ package struct LocalState {
 
     package mutating func connectionLost() {
         unreportedLostPins.formUnion(pins)
-        (connection.pins, connection.hasWritten, hasUnreplayableSettings, preparedStatements) = ([], false, false, PreparedStatements())
-        connection.resources = HeldResources()
+        (connection.pins, connection.hasWritten, connection.transactionWrites, connection.resources) = ([], false, [], HeldResources())
+        (hasUncopyableSettings, hasSetUserVariables, mayHaveRoutineState, preparedStatements) = (false, false, false, PreparedStatements())
+        diagnosticsLost()
     }
 
     mutating func takeLostPins() -> PinReasons {

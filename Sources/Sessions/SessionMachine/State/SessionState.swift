@@ -23,7 +23,7 @@ package struct SessionState {
     enum SnapshotPlacement: Equatable {
         case undecided
         /// The open local transaction is such a snapshot.
-        case local(hasRead: Bool)
+        case local(hasRead: Bool, at: Position)
         /// The client has written in a snapshot before.
         case master
     }
@@ -49,6 +49,7 @@ package struct SessionState {
     private var unreportedSettings: [SessionSetting] = []
     private(set) var snapshotPlacement = SnapshotPlacement.undecided
     private(set) var stateLoss: StateLoss?
+    private var diagnostics: DiagnosticsOrigin = DiagnosticsOrigin()
     /// Whether the diagnostics of the last statement are on the master.
     private(set) var lastRanOnMaster = false
     /// The node's number of role changes when the session last ran a statement.
@@ -74,7 +75,7 @@ package struct SessionState {
     /// Drops all state. The caller closes the connections.
     package mutating func reset(keepsLogin: Bool, _ node: NodeConditions) {
         local.reset(keepsLogin: keepsLogin)
-        forwarding = ForwardingMachine()
+        (forwarding, diagnostics) = (ForwardingMachine(), DiagnosticsOrigin())
         (transactionIDs, stateLoss, lastRanOnMaster, loginOptions.sqlMode) = (TransactionIDs(), nil, false, nil)
         sessionBegan(loginOptions, isDriver: isDriverClient, node)
     }
@@ -106,9 +107,11 @@ package struct SessionState {
     /// On the master: returns the details for a forwarded session's next report.
     package mutating func takeReportDetails() -> MasterSessionReport.Details {
         defer { unreportedSettings = [] }
-        return MasterSessionReport.Details(
+        var details = MasterSessionReport.Details(
             hasUncopiedVariables: local.hasUnreplayableSettings, lastInsertID: local.lastInsertID, settings: unreportedSettings,
             values: lastPinnedValues)
+        details.writes = local.transactionWrites
+        return details
     }
 
     /// Returns the prepared statements that the session can execute. A slave prepares on the master, except in a READ ONLY transaction.
@@ -129,8 +132,12 @@ package struct SessionState {
     /// - Parameter reported: the flags that a database sent with the reply; nil if the node made the reply itself.
     package func statusFlags(reported: ServerStatus?, mode: @autoclosure () -> LexicalMode) -> ServerStatus {
         if let adopted = adoptedStatusFlags(reported) { return adopted }
-        let pins = local.pins.union(forwarding.session.pins)
-        let isOff = isAutocommitOffPending || pins.contains(.autocommitOff) || forwarding.session.isAutocommitOff || local.replaysAutocommitOff
+        // A driver that trusts these flags sends the ROLLBACK that a lost transaction needs only if they show a transaction.
+        let awaitsRollback = stateLoss?.awaitsRollback == true || brokenTransactionError != nil
+        let pins = local.pins.union(forwarding.believedPins).union(awaitsRollback ? .transaction : [])
+        let isOff =
+            isAutocommitOffPending || stateLoss?.wasAutocommitOff == true || pins.contains(.autocommitOff) || forwarding.session.isAutocommitOff
+            || local.replaysAutocommitOff
         return mode().statusFlags.union(isOff ? [] : .autocommit).union(pins.contains(.transaction) ? .inTransaction : [])
     }
 
@@ -174,7 +181,38 @@ package struct SessionState {
         }
     }
 
+    // MARK: Diagnostics
+
+    private var diagnosticsPlace: DiagnosticsOrigin.Place {
+        lastRanOnMaster ? .master(forwarding.session.diagnosticsLossCount) : .local(local.diagnosticsLossCount)
+    }
+
+    /// Records that a database has run the statement, whether or not it succeeded.
+    mutating func recordDiagnostics(of statement: Statement) {
+        if statement.form.executesStatement { diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows) }
+    }
+
+    /// Whether the statement reads counts or warnings that were lost with a connection.
+    func lacksDiagnostics(for statement: Statement, _ context: SessionContext) -> Bool {
+        let kind = statement.classification
+        guard kind.sessionFacts.contains(.readsDiagnostics), statement.form.executesStatement else { return false }
+        let wanted = EarlierValues(statement.sql, kind, mode: context.connection.lexicalMode)
+        let hadConditions = context.hadConditions && !kind.classes.contains(.tableDefinition)
+        return !diagnostics.isAvailable(wanted, at: diagnosticsPlace, hadConditions: hadConditions)
+    }
+
     // MARK: Moving state
+
+    /// On the master: whether the session could continue on another node if it had the values of its user variables.
+    package var needsVariablesCarried: Bool {
+        isDriverClient && stateLoss == nil && local.isPinnedOnlyByUserVariables && forwarding.session.settings.hasRoom
+    }
+
+    /// - Parameter setting: a constant SET that gives all user variables their values, or nil if there are none.
+    package mutating func userVariablesCopied(_ setting: SessionSetting?) {
+        record(setting.map { [$0] } ?? [])
+        local.userVariablesCopied()
+    }
 
     /// Whether the pinned connection can go to another session, because its settings can be replayed.
     package func canSuspend(_ connection: LocalConnection) -> Bool {
@@ -194,9 +232,10 @@ package struct SessionState {
         _ node: NodeConditions, _ connection: inout LocalConnection, before kind: @autoclosure () -> Classification
     ) -> (adjustments: [ConnectionAdjustment], error: ReplyError?) {
         let isPinned = connection.status != .unpinned
-        let hasOnlySettings = local.isPinnedOnlyBySettings && !connection.holdsServerLocks
         let roleChanged = seenRoleChangeCount != node.roleChangeCount
         seenRoleChangeCount = node.roleChangeCount
+        if roleChanged { local.masterChanged() }
+        let hasOnlySettings = (local.isPinnedOnlyBySettings || roleChanged && local.pins.isEmpty) && !connection.holdsServerLocks
         if !roleChanged {
             // The server may have closed an idle connection, for example after `wait_timeout`.
             guard connection.status == .pinnedButClosed, hasOnlySettings, !local.isBoundToLogin else { return ([], nil) }
@@ -224,7 +263,22 @@ package struct SessionState {
         return ([.suspendLocalConnection], nil)
     }
 
+    /// Gives the local side of a slave's session the user variables that its master has sent before a switchover.
+    mutating func adoptCarriedVariables(_ connection: inout LocalConnection) -> [ConnectionAdjustment] {
+        guard forwarding.takeCarriedVariables(), local.pins.isEmpty || local.isPinnedOnlyBySettings else { return [] }
+        suspendConnection(autocommitOff: false, hadConnection: true)
+        connection.status = .unpinned
+        return [.suspendLocalConnection]
+    }
+
     private mutating func loseAllState(before kind: Classification) -> (adjustments: [ConnectionAdjustment], error: ReplyError?) {
+        let lost = local.pins.subtracting(.variables).union(forwarding.session.masterOnlyPins)
+        if isDriverClient, !isForwarded, !local.hasUnreplayableSettings, lost.isSubset(of: StateLoss.replaceablePins) {
+            // The driver may retry its transaction in this session, which must then have its settings.
+            suspendConnection(autocommitOff: false, hadConnection: true)
+            recordLoss(lost.union(forwarding.abandonState()), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
+            return ([.suspendLocalConnection, .closeLocalConnections, .closeMasterConnection], .localStateLost)
+        }
         local.connectionLost()
         recordLoss(local.takeLostPins().union(forwarding.abandonState()), during: kind, refusal: .node(.connectionLost), mayHaveRun: false)
         forwarding.forgetSettings()
@@ -249,6 +303,9 @@ package struct SessionState {
 
     var hasReplayableTransaction: Bool { !uncopiedPins.isEmpty && uncopiedPins.isSubset(of: [.transaction, .nextTransaction]) }
 
+    /// The server's report on the open transaction.
+    var transactionWrites: TransactionWrites { lastRanOnMaster ? forwarding.session.transactionWrites : local.transactionWrites }
+
     /// Whether the node may choose the time and the random seed of the session's next statement.
     package var allowsPinnedValues: Bool { !forwarding.session.settings.setsTimestamp && !local.hasUnreplayableSettings }
 
@@ -268,6 +325,7 @@ package struct SessionState {
 
     package mutating func rewind(to checkpoint: SessionCheckpoint, _ node: NodeConditions) -> [ConnectionAdjustment] {
         local.recordSuspension(replaying: checkpoint.settings.statements, hadConnection: true)
+        local.masterChanged()
         local.clearTransactionIDDoubt()
         brokenTransactionEnded()
         (local.database, local.lastInsertID, local.savedCounts) = (checkpoint.database, checkpoint.lastInsertID, [:])
@@ -309,7 +367,9 @@ package struct SessionState {
 
     // MARK: Local statements
 
-    mutating func prepareLocalExecution(_ kind: Classification, id: TransactionID?, role: Role) throws(ReplyError) -> TransactionIDPlan? {
+    mutating func prepareLocalExecution(_ kind: Classification, id: TransactionID?, role: Role, applied: Position) throws(ReplyError)
+        -> TransactionIDPlan?
+    {
         var plan: TransactionIDPlan?
         if role == .master {
             if kind.rollsBack || kind.beginsWriteTransaction { local.clearTransactionIDDoubt() }
@@ -326,7 +386,7 @@ package struct SessionState {
             let isInSnapshot = snapshotPlacement != .undecided && local.inTransaction && !kind.endsTransaction
             snapshotPlacement =
                 role == .slave && kind.sessionFacts.contains(.beginsSnapshot)
-                ? .local(hasRead: false) : isInSnapshot ? .local(hasRead: true) : .undecided
+                ? .local(hasRead: false, at: applied) : isInSnapshot ? .local(hasRead: true, at: applied) : .undecided
         }
         return plan
     }
@@ -341,14 +401,14 @@ package struct SessionState {
     /// Ends a slave's local transaction, which has only read. The caller applies `ConnectionAdjustment.suspendLocalConnection`.
     mutating func abandonLocalTransaction() { suspendConnection(autocommitOff: false, hadConnection: true) }
 
-    /// Abandons a local snapshot in which the client wants to write. Returns whether the transaction can begin again unnoticed.
-    mutating func abandonSnapshot(before kind: Classification) -> Bool {
-        let hasRead = snapshotPlacement != .local(hasRead: false)
-        snapshotPlacement = .master
+    /// Abandons a local snapshot in which the client wants to write. If it has not read, returns its position, at which the master may begin it again.
+    mutating func abandonSnapshot() -> Position? {
+        defer { snapshotPlacement = .master }
         abandonLocalTransaction()
-        if hasRead { recordLoss(.transaction, during: kind, mayHaveRun: false) }
-        return !hasRead
+        return if case .local(hasRead: false, let position) = snapshotPlacement { position } else { nil }
     }
+
+    mutating func snapshotLost(before kind: Classification) { recordLoss(.transaction, during: kind, mayHaveRun: false) }
 
     mutating func recordLocalFailure(_ kind: Classification, refusal: ReplyError.Code?, role: Role) -> [ConnectionAdjustment] {
         let lost = local.takeLostPins()
@@ -381,7 +441,7 @@ package struct SessionState {
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {
             // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks up the outcome itself.
             execution.commitID = transactionIDs.openOnMasterID
-            if transactionIDs.openOnMasterID == nil, forwarding.session.hasWritten {
+            if transactionIDs.openOnMasterID == nil, !forwarding.session.transactionWrites.isEmpty {
                 execution.precedingSteps = [.commitID(.makeAutomatic(unixTimeMs: context.unixTimeMs))]
             }
         } else if isDriverClient, context.node.replaysAutocommitWrites, statement.isSimpleWrite, !forwarding.session.isPinnedToMaster {
@@ -395,6 +455,13 @@ package struct SessionState {
         case .succeeded, .failed: transactionIDs.masterReplied(id: id, isTransactionOpen: forwarding.session.pins.contains(.transaction))
         case .connectionLost, .commitInDoubt, .stateLost: transactionIDs.masterLost(endsTransaction: statement.classification.endsTransaction)
         case .rejected, .masterUnreachable: break
+        }
+        switch outcome {
+        case .succeeded, .failed, .commitInDoubt, .connectionLost:
+            if statement.classification.mayAdvanceSequence, !statement.form.isPreparation {
+                local.sequenceValues.recordPossibleDraw(at: .anotherNode)
+            }
+        case .rejected, .masterUnreachable, .stateLost: break
         }
         switch outcome {
         case .succeeded(let insertID, _):
@@ -424,6 +491,9 @@ package struct SessionState {
 
     /// Records an autocommit write whose master was lost after the commit.
     mutating func recordRecoveredWrite(_ result: ResultEnd) {
+        if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
+        // The warnings went with the master.
+        diagnostics.statementRan(at: result.warningCount == 0 ? .local(local.diagnosticsLossCount) : .master(-1), setsFoundRows: false)
         (lastRanOnMaster, local.savedCounts) = (false, ["row_count": Int64(clamping: result.affectedRows)])
     }
 

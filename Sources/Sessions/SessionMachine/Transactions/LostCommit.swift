@@ -1,4 +1,5 @@
 package import ClusterModel
+import MySQLProtocol
 
 /// Whether a transaction that has an ID was committed.
 package enum TransactionOutcome: Equatable, Sendable {
@@ -24,6 +25,19 @@ package struct LostWrite: Equatable {
     /// The result that the master announced before it committed.
     var result: ResultEnd?
     var hasReachedClient: Bool
+}
+
+/// An announced result carries the session's `LAST_INSERT_ID()` as a tracked variable, because its own insert ID may be an explicit one.
+extension ResultEnd {
+    private static let insertIDVariable: String = "last_insert_id"
+
+    package mutating func announce(lastInsertID: UInt64) {
+        sessionTrackingData += SessionChange.stateInfo(variable: Self.insertIDVariable, "\(lastInsertID)")
+    }
+
+    var announcedLastInsertID: UInt64? {
+        sessionTrackingData.withUnsafeBytes { try? SessionChange(payload: $0) }?.variables[Self.insertIDVariable].flatMap { UInt64($0) }
+    }
 }
 
 /// Resolves a driver's COMMIT or autocommit write that was in flight when the connection to the master broke.

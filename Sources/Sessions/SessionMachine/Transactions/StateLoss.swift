@@ -14,13 +14,13 @@ struct StateLoss {
     }
 
     /// The kinds of state that a client can do without, or restores by itself.
-    private static let replaceablePins: PinReasons = [
-        .transaction, .autocommitOff, .variables, .lastValues, .cursors, .knownConnectionID, .nextTransaction,
+    static let replaceablePins: PinReasons = [
+        .transaction, .autocommitOff, .lastValues, .cursors, .knownConnectionID, .nextTransaction,
     ]
 
     /// Whether a transaction was open or about to begin, so that the client must end it.
-    private var awaitsRollback: Bool
-    private var wasAutocommitOff: Bool
+    private(set) var awaitsRollback: Bool
+    private(set) var wasAutocommitOff: Bool
     /// The code of the error that reported the loss.
     private let errorCode: ProtocolErrorCode
     /// The client turn (see `SessionState.clientTurnCount`) in which the loss was reported. Its requests were sent before the client knew.

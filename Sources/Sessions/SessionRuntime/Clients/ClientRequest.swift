@@ -21,7 +21,7 @@ package enum ClientRequest: Equatable, Sendable {
     /// A slave gives the open transaction an ID before its COMMIT.
     case commitID(TransactionID)
     /// A slave describes the client's session. It sends this only to a master whose greeting has `identity`.
-    case identity(SessionID, isBoundToMaster: Bool, lastInsertID: UInt64)
+    case identity(ForwardedIdentity)
     /// A slave gives the options of its next statement, under the same condition. This has no reply.
     case runOptions(RunOptions)
     case closeCursor(UInt32)
@@ -87,9 +87,7 @@ extension ClientRequest {
                 return .statement([], .fetch(StatementCursor(statement: try reader.integer(UInt32.self), rows: try reader.integer(UInt32.self))))
             case .filePart: return .filePart([UInt8](reader.unreadBytes))
             case .interruption: return .interruption
-            case .identity:
-                guard let id = SessionID(try reader.integer(UInt32.self)) else { return nil }
-                return .identity(id, isBoundToMaster: try reader.integer(UInt8.self) != 0, lastInsertID: try reader.integer(UInt64.self))
+            case .identity: return try ForwardedIdentity(&reader).map { .identity($0) }
             case .commitID: return TransactionID(String(decoding: reader.unreadBytes, as: UTF8.self)).map { .commitID($0) }
             case .runOptions:
                 let flags = try reader.integer(UInt8.self)
@@ -133,12 +131,7 @@ extension ClientRequest {
         case .logIn(let login): return [Self.nonSQLPrefixByte, Kind.logIn.rawValue] + login.encodedBytes
         case .filePart(let bytes): return [Self.nonSQLPrefixByte, Kind.filePart.rawValue] + bytes
         case .interruption: return [Self.nonSQLPrefixByte, Kind.interruption.rawValue]
-        case .identity(let id, let isBoundToMaster, let lastInsertID):
-            var bytes = [Self.nonSQLPrefixByte, Kind.identity.rawValue]
-            bytes.append(littleEndian: id.rawValue)
-            bytes.append(isBoundToMaster ? 1 : 0)
-            bytes.append(littleEndian: lastInsertID)
-            return bytes
+        case .identity(let identity): return [Self.nonSQLPrefixByte, Kind.identity.rawValue] + identity.encodedBytes
         case .runOptions(let options):
             let flags: UInt8 = (options.pinnedValues == nil ? 0 : 1) | (options.isRepetition ? 2 : 0) | (options.followsSlaveRead ? 4 : 0)
             var bytes = [Self.nonSQLPrefixByte, Kind.runOptions.rawValue, flags]

@@ -15,8 +15,8 @@ final class ConnectionLease {
     private(set) var isActive = true
     /// Whether the request in flight may commit, in which case it must not simply be killed.
     var mayCommit = false
-    /// The connection's variables before a CALL, by which the node sees whether the routine changed any.
-    var variablesBeforeCall: [String: String] = [:]
+    /// The connection's variables before the statement, by which the node sees whether a routine changed any.
+    var variablesBefore: [String: String] = [:]
     /// The reply that is being received.
     var replyStream: ReplyStream?
     private(set) var quorumWait: AppliedPosition.WaitHandle?
@@ -24,6 +24,12 @@ final class ConnectionLease {
     private var commitCheckTimer: TimerID?
 
     init(_ connection: MariaDBConnection, _ environment: SessionEnvironment) { (self.connection, self.environment) = (connection, environment) }
+
+    /// Whether a variable differs from `variablesBefore`, apart from those that the node sets for single statements.
+    var hasChangedVariables: Bool {
+        let own: Set<String> = ["last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2"]
+        return connection.sessionVariables.contains { !own.contains($0.key) && variablesBefore[$0.key] != $0.value }
+    }
 
     func end() {
         (isActive, replyStream) = (false, nil)

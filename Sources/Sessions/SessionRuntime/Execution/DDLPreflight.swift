@@ -33,7 +33,12 @@ struct DDLPreflight {
     func check(_ conditions: [TablePrecondition], from index: Int = 0, done: @escaping (Verdict) -> Void) {
         guard index < conditions.count else { return done(.allowed) }
         let condition = conditions[index]
-        let refusal = Verdict.refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(condition.failureReason.explanation)"))
+        if case .hasReplicableColumns(let changes) = condition.requirement {
+            return checkColumns(condition, changes) { reason in
+                if let reason { done(Self.refusal(reason)) } else { check(conditions, from: index + 1, done: done) }
+            }
+        }
+        let refusal = Self.refusal(condition.failureReason)
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
             // LOCK TABLES would commit an open transaction, and release the session's other locks.
@@ -42,6 +47,25 @@ struct DDLPreflight {
                 return done(refusal)
             }
             lockTableAndCheckRows(condition) { done($0 ? .allowedUnderLock : refusal) }
+        }
+    }
+
+    private static func refusal(_ reason: NondeterminismReason) -> Verdict {
+        .refused(ReplyError(.notRepeatable, "this would not do the same on every node: \(reason.explanation)"))
+    }
+
+    /// Uses the administrator's connection, because the client may not see all columns. A missing table has none.
+    private func checkColumns(_ condition: TablePrecondition, _ changes: [ColumnChange], _ done: @escaping (NondeterminismReason?) -> Void) {
+        let schema =
+            condition.database.map { SQLText.hexLiteral($0, in: connection.charset) } ?? SQLText.hexLiteral(connection.database ?? [], in: "utf8mb4")
+        let sql = """
+            SELECT \(TableColumn.catalogFields.joined(separator: ", ")) FROM information_schema.COLUMNS \
+            WHERE TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))
+            """
+        environment.administratorConnection.query("SET STATEMENT sql_mode='' FOR " + sql) { result in
+            guard lease.isActive else { return }
+            guard let columns = (try? result.get())?.rows.map({ TableColumn(row: $0) }) else { return done(condition.failureReason) }
+            done(changes.isEmpty ? ColumnHazards(columns).reasons.first?.reason : ColumnHazards.added(by: changes, to: columns))
         }
     }
 
@@ -138,7 +162,7 @@ extension TablePrecondition {
     private var droppedKeyAndColumnNames: [[UInt8]] {
         switch requirement {
         case .hasUniqueKey(let names), .hasUniqueKeyIfSpatial(let names): names
-        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables: []
+        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables, .hasReplicableColumns: []
         }
     }
 
@@ -150,7 +174,7 @@ extension TablePrecondition {
         case .hasStableRowOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
         case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
         case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"
-        case .isPermanent, .hasNoReferencedTables: return true
+        case .isPermanent, .hasNoReferencedTables, .hasReplicableColumns: return true
         case .hasNoCascade: return shape["cascades"] == "0"
         case .isUnversioned: return shape["versioned"] != "1"
         }

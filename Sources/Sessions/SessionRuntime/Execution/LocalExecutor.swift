@@ -143,6 +143,8 @@ final class LocalExecutor: StatementExecutor {
             return true
         }
         if wasOthers || leased.servedSeveralSessions, !facts.isDisjoint(with: Self.factsSeeingSequenceValues) { return true }
+        // The connection may have older sequence values of this session.
+        if facts.contains(.readsLastSequenceValue), scope.localState.sequenceValues.wereLastDrawn(awayFrom: leased.sequencePlace) { return true }
         return facts.contains(.readsLastGTID) && leased.lastGTID != scope.localState.lastGTID
     }
 

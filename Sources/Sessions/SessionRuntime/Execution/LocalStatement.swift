@@ -15,8 +15,7 @@ struct LocalStatement {
     var mayBeRerouted = false
     var unknownTableError: ReplyError?
     var options = RunOptions()
-    /// Whether `options.isRepetition` was set, and has been checked.
-    var wasRepetition = false
+    var hasPassedFailoverChecks: Bool = false
     /// The SET that undoes the statement's pinned values.
     var unpinSQL: String?
     /// Whether it is a CALL of a routine that can leave no state without the server reporting it.

@@ -100,7 +100,7 @@ final class SessionConnection {
         }
         scope.localState.recordServerStatus(
             inTransaction: connection.inTransaction, autocommit: connection.autocommit, hasCursors: connection.hasOpenCursors,
-            hasTransactionID: connection.transaction != nil)
+            writes: connection.transactionWrites)
         guard scope.localPins.isEmpty else { return pinnedConnection = connection }
         (pinnedConnection, lastPooledConnectionID) = (nil, connection.connectionID)
         connection.closeCursors()

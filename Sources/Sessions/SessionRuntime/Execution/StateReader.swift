@@ -1,3 +1,4 @@
+import Authentication
 import MariaDBConnector
 import MySQLProtocol
 import SessionMachine
@@ -8,18 +9,32 @@ import StatementGate
 /// Its queries use no table, so they leave the statement's warnings in place. They overwrite its counts, which are saved first.
 struct StateReader {
     private static let counts = ["ROW_COUNT()", "FOUND_ROWS()", "LAST_INSERT_ID()"]
+    /// The first columns of a row for `saveCounts`.
+    static let countColumns: String = counts.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")
 
     let scope: SessionScope
     let lease: ConnectionLease
 
-    static func isNeeded(after statement: LocalStatement) -> Bool {
+    /// Whether only the server knows LAST_INSERT_ID() after the statement. A reply's insert ID does not tell, because it may be an explicit ID or
+    /// that of an updated row, which leave the function's value alone.
+    ///
+    /// - Parameter reported: the reply's insert ID, or nil if the statement failed.
+    static func mayHaveChangedInsertID(_ statement: Statement, reported: UInt64?, from known: UInt64) -> Bool {
         let kind = statement.classification
-        return kind.changesSettings || statement.leavesNoState || kind.hasReturningClause && kind.rowChange == .insert
-            || kind.sessionFacts.contains(.setsLastInsertID) && !kind.classes.contains(.write)
-            || kind.sessionFacts.contains(.setsLastInsertID) && SQLText.firstWords(1, of: statement.statement.sql) == "DO"
+        guard statement.form.executesStatement else { return false }
+        if kind.sessionFacts.contains(.setsLastInsertID) { return true }
+        switch kind.rowChange {
+        case .updateOrDelete?: return false
+        case .insert?:
+            // The reply to a batch has the ID of one of its rows, and a result set has none.
+            let isBatch = if case .execution(let values) = statement.form { values.kind == .bulk } else { false }
+            return kind.hasReturningClause || isBatch && reported != 0 || reported != 0 && reported != known
+        // Functions and triggers restore the value when they return.
+        case nil: return kind.classes.contains(.write) || kind.classes.contains(.opaque) || reported ?? 0 != 0
+        }
     }
 
-    func read(after local: LocalStatement, succeeded: Bool, done: @escaping () -> Void) {
+    func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, done: @escaping () -> Void) {
         let (statement, kind) = (local.statement, local.classification)
         // A single SET that fails assigns nothing, but the earlier statements of a longer text have had their effect.
         let hasAssigned = kind.changesSettings && (succeeded || kind.statementCount > 1 || kind.isWrite)
@@ -31,13 +46,11 @@ struct StateReader {
             scope.state.record([SessionSetting(kind.assignments.names, statement.sql)])
             return done()
         }
-        guard !names.isEmpty || succeeded && (local.leavesNoState || kind.hasReturningClause || kind.sessionFacts.contains(.setsLastInsertID)) else {
-            return done()
-        }
+        guard !names.isEmpty || readsInsertID else { return done() }
 
         // The plain column has the variable's type. The binary one has its value, whatever `character_set_results` is.
         let variables = names.map { "@@SESSION.\(serverName($0))" }.flatMap { [$0, "CAST(\($0) AS BINARY)"] }
-        lease.query("SELECT \((Self.counts.map { "CAST(\($0) AS BINARY)" } + variables).joined(separator: ", ")) LIMIT 1") { result in
+        lease.query("SELECT \(([Self.countColumns] + variables).joined(separator: ", ")) LIMIT 1") { result in
             if case .success(let found) = result, let row = found.rows.first {
                 saveCounts(row)
                 scope.state.record(settings(names, found))
@@ -64,12 +77,13 @@ struct StateReader {
         name.hasPrefix("tx_") && !lease.connection.serverVersion.contains("10.11.") ? "transaction_" + name.dropFirst("tx_".count) : name
     }
 
-    private func saveCounts(_ row: [String?]) {
+    func saveCounts(_ row: [String?]) {
         scope.localState.savedCounts.merge(["row_count": row[0].flatMap { Int64($0) } ?? 0, "found_rows": row[1].flatMap { Int64($0) } ?? 0]) {
             saved, _ in saved
         }
         guard let id = row[2].flatMap({ UInt64($0) }) else { return }
-        (scope.localState.lastInsertID, lease.connection.insertID) = (id, id)
+        // A connection that has not been given the session's value yet has another.
+        if lease.connection.insertIDOwner == scope.identity.clientNumber { (scope.localState.lastInsertID, lease.connection.insertID) = (id, id) }
     }
 
     private func settings(_ names: [String], _ found: SmallResult) -> [SessionSetting] {

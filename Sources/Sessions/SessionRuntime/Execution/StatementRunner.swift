@@ -20,10 +20,18 @@ struct StatementRunner {
 
     private var environment: SessionEnvironment { scope.environment }
 
+    private func failoverChecks(_ lease: ConnectionLease) -> FailoverChecks {
+        FailoverChecks(scope: scope, lease: lease, mode: connections.lexicalMode)
+    }
+
     /// On a master, resolves dynamic SQL and checks DDL preconditions first.
     func run(_ statement: LocalStatement, _ lease: ConnectionLease) {
+        if FailoverChecks.areNeeded(for: statement, scope) {
+            return failoverChecks(lease).check(statement) { result in
+                do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
+            }
+        }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
-        if statement.options.isRepetition, statement.classification.mayChangeData { return checkRepetition(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
         guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty
         else {
@@ -46,21 +54,6 @@ struct StatementRunner {
         }
     }
 
-    /// A former master may have replicated the statement's changes to a non-transactional table, although it never committed.
-    private func checkRepetition(_ statement: LocalStatement, _ lease: ConnectionLease) {
-        environment.nonTransactionalObjects.names(generation: environment.schemaGeneration) { names in
-            guard lease.isActive else { return }
-            guard let names,
-                SessionFunctions.identifiers(in: statement.statement.sql, mode: connections.lexicalMode)?.isDisjoint(with: names) == true,
-                scope.localState.database != SystemTables.databaseName
-            else { return refuse(statement, .notRepeated("it may change a non-transactional table")) }
-            var checked = statement
-            checked.options.isRepetition = false
-            checked.wasRepetition = true
-            run(checked, lease)
-        }
-    }
-
     /// Finds out first whether the routine may leave state, because a session keeps its connection only then.
     private func call(_ statement: LocalStatement, _ lease: ConnectionLease) {
         let kind = statement.classification
@@ -73,7 +66,6 @@ struct StatementRunner {
             guard lease.isActive else { return }
             var statement = statement
             statement.leavesNoState = names?.isDisjoint(with: identifiers) ?? false
-            lease.variablesBeforeCall = Self.clientVariables(of: lease.connection)
             substituteAndExecute(statement, lease)
         }
     }
@@ -94,11 +86,6 @@ struct StatementRunner {
             }
             substituteAndExecute(statement, lease)
         }
-    }
-
-    /// The variables that were set in the connection, without those that the node sets for single statements.
-    private static func clientVariables(of connection: MariaDBConnection) -> [String: String] {
-        connection.sessionVariables.filter { !["last_insert_id", "identity", "last_gtid"].contains($0.key) }
     }
 
     /// A slave's binlog is complete only while it is in use, so a statement about it must start it first.
@@ -183,8 +170,12 @@ struct StatementRunner {
             return refuse(statement, ReplyError(.diagnosticsGone, message))
         }
         lease.mayCommit = statement.classification.mayCommit
-        if !scope.localState.savedCounts.isEmpty, statement.statement.form.executesStatement { scope.localState.savedCounts = [:] }
-        if !facts.contains(.readsDiagnostics) { restoreInsertID(on: connection) }
+        lease.variablesBefore = connection.sessionVariables
+        let rowCount = scope.localState.savedCounts.isEmpty ? nil : takeSavedRowCount(before: statement.statement)
+        if !facts.contains(.readsDiagnostics) || rowCount != nil { restoreInsertID(on: connection) }
+        if let rowCount, !RowCountRestorer.restore(rowCount, before: statement.statement, on: connection, mode: connections.lexicalMode) {
+            return refuse(statement, .diagnosticsGone)
+        }
         var prepared = statement
         if environment.role == .master, scope.state.isDriverClient { prepared.unpinSQL = pinValues(of: statement, on: connection) }
         let statement = prepared
@@ -199,6 +190,13 @@ struct StatementRunner {
         lease.replyStream = stream
         if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease) }
         connection.execute(statement.statement.sql, as: statement.statement.form, stream)
+    }
+
+    /// Forgets the saved counts that the statement replaces.
+    private func takeSavedRowCount(before statement: Statement) -> Int64? {
+        guard statement.form.executesStatement else { return nil }
+        if statement.setsFoundRows { scope.localState.savedCounts["found_rows"] = nil }
+        return scope.localState.savedCounts.removeValue(forKey: "row_count")
     }
 
     /// Fixes the values that a replay of the statement needs. Returns the SQL that undoes this, if any.
@@ -259,8 +257,31 @@ struct StatementRunner {
             let message = "in the character set \(name) the node can't tell where names end, so the session was set back to utf8mb4; use utf8mb4"
             return failAfterExecution(statement, ReplyError(.unknownStatement, message), stream, lease)
         }
-        guard StateReader.isNeeded(after: statement), lease.connection.isOpen else { return readUntrackedVariables(statement, end, stream, lease) }
-        StateReader(scope: scope, lease: lease).read(after: statement, succeeded: (try? end.get()) != nil) {
+        // The node's own queries follow, and a client that leaves need not wait for them.
+        lease.mayCommit = false
+        guard statement.options.pinnedValues?.insertID ?? 0 != 0 else { return readState(statement, end, stream, lease) }
+        // DDL may have come between the first check and the statement. Now the transaction's metadata lock keeps the table as it is.
+        failoverChecks(lease).mayPinInsertID(statement.statement) { isSafe in
+            guard isSafe else {
+                return failAfterExecution(statement, ReplyError(.notRepeatable, "the table has changed during the replay"), stream, lease)
+            }
+            readState(statement, end, stream, lease)
+        }
+    }
+
+    private func readState(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        let (connection, succeeded) = (lease.connection, (try? end.get()) != nil)
+        let readsInsertID = StateReader.mayHaveChangedInsertID(
+            statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
+        guard readsInsertID || statement.classification.changesSettings, connection.isOpen else {
+            return readUntrackedVariables(statement, end, stream, lease)
+        }
+        // If the query fails, the reply's insert ID is the best that is known.
+        if stream.insertID != 0 {
+            (scope.localState.lastInsertID, connection.insertID) = (stream.insertID, stream.insertID)
+            connection.insertIDOwner = scope.identity.clientNumber
+        }
+        StateReader(scope: scope, lease: lease).read(after: statement, succeeded: succeeded, readsInsertID: readsInsertID) {
             readUntrackedVariables(statement, end, stream, lease)
         }
     }
@@ -320,12 +341,14 @@ struct StatementRunner {
         guard lease.isActive else { return }
         if result.warningCount > 0 { connection.hasDiagnostics = true }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
-        if stream.insertID != 0 {
-            (scope.localState.lastInsertID, connection.insertID, connection.insertIDOwner) = (
-                stream.insertID, stream.insertID, scope.identity.clientNumber
-            )
-        }
         recordEffects(of: statement, on: connection)
+        if stream.changedSession, statement.classification.mayChangeData, !statement.classification.changesSettings,
+            !facts.contains(.setsForStatement),
+            lease.hasChangedVariables
+        {
+            // A routine has set a session variable.
+            scope.localState.recordUnreplayableSetting()
+        }
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.needsReset = true }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
@@ -369,7 +392,8 @@ struct StatementRunner {
         connections.discardWithSessionState(lease.connection)
         if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
             var again = statement
-            again.mayRetry = false
+            (again.mayRetry, again.hasPassedFailoverChecks) = (false, false)
+            if error.number != DatabaseError.closed.number { again.options.isRepetition = true }
             return executor.run(again)
         }
         let isRolledBack = pins == .transaction && !statement.classification.mayCommitTransaction
@@ -422,9 +446,7 @@ struct StatementRunner {
         {
             scope.localState.record(TemporaryTableUse(sql, kind, mode: mode, database: scope.localState.database), succeeded: succeeded)
         }
-        if statement.leavesNoState, succeeded || connection.autocommit, !stream.changedSession,
-            Self.clientVariables(of: connection) == lease.variablesBeforeCall
-        {
+        if statement.leavesNoState, succeeded || connection.autocommit, !stream.changedSession, !lease.hasChangedVariables {
             scope.localState.routineLeftNoState()
         }
         if pins.contains(.nextTransaction), stream.gtid != nil, !connection.inTransaction, !scope.localState.inTransaction {
@@ -448,14 +470,15 @@ struct StatementRunner {
         }
         if classes.contains(.accounts) || classes.contains(.serverAdministration) { environment.pool.privilegesChanged() }
         if classes.contains(.drop), statement.classification.droppedTablesRange == nil { environment.pool.databaseDropped() }
+        if statement.classification.mayAdvanceSequence, environment.role == .master {
+            scope.localState.sequenceValues.recordPossibleDraw(at: connection.sequencePlace)
+        }
         scope.localState.recordExecution(statement.classification)
         if statement.assignsThroughFunction { scope.localState.functionAssignedVariables() }
     }
 }
 
 extension SessionEnvironment {
-    /// A number that changes whenever the schema may have changed.
-    fileprivate var schemaGeneration: Int { sharedState.schemaGeneration + conditions.roleChangeCount }
     fileprivate var routineGeneration: Int { sharedState.routineGeneration + conditions.roleChangeCount }
     /// Whether a read may run again after its connection broke: only if it was never sent, or if the whole database stopped.
     /// In any other case the read may have been killed on purpose.

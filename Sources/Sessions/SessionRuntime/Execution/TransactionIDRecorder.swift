@@ -146,16 +146,37 @@ struct TransactionIDRecorder {
         // If the client has left, the transaction ends uncommitted with its connection.
         case .commit:
             guard lease.isActive else { return finish(end) }
-            guard plan.id.isAutomatic, case .success(var result) = end else { return commit(end, stream, finish) }
-            result.status?.remove(.inTransaction)
-            (scope.replies.clientSink as? ForwardedReplies)?.announce(result)
-            commit(end, stream, finish)
+            // If a trigger has changed the session, a client whose reply is lost must learn that its state is gone.
+            guard plan.id.isAutomatic, case .success(let result) = end, !stream.changedSession else { return commit(end, stream, finish) }
+            announce(result, of: statement, stream) { if lease.isActive { commit(end, stream, finish) } else { finish(end) } }
         case .storeAfter:
             outcomes.statementEnded(statement.classification, on: connection, succeeded: succeeded, gtid: stream.gtid)
             guard lease.isActive, succeeded else { return finish(end) }
             lease.cancelCommitTimeoutCheck()
             lease.mayCommit = false
             insertIDRow(plan.id) { failure in if let failure { refuseInTransaction(statement, failure, plan.id) } else { finish(end) } }
+        }
+    }
+
+    /// Gives the slave the result and the session's LAST_INSERT_ID(), in case this node fails between the commit and the reply.
+    private func announce(_ result: ResultEnd, of statement: LocalStatement, _ stream: ReplyStream, then next: @escaping () -> Void) {
+        let send: (UInt64) -> Void = { id in
+            var result = result
+            result.status?.remove(.inTransaction)
+            result.announce(lastInsertID: id)
+            (scope.replies.clientSink as? ForwardedReplies)?.announce(result)
+        }
+        let known = scope.localState.lastInsertID
+        guard StateReader.mayHaveChangedInsertID(statement.statement, reported: stream.insertID, from: known) else {
+            send(known)
+            return next()
+        }
+        connection.query("SELECT \(StateReader.countColumns) LIMIT 1") { found in
+            if lease.isActive, let row = (try? found.get())?.rows.first {
+                StateReader(scope: scope, lease: lease).saveCounts(row)
+                send(scope.localState.lastInsertID)
+            }
+            next()
         }
     }
 
@@ -198,7 +219,7 @@ struct TransactionIDRecorder {
             connections.pinOrReleaseConnection()
             if id.isAutomatic {
                 // After `idGone` the slave sends the statement again without an ID.
-                let isFirstRun = if case .database = failure { !statement.wasRepetition } else { false }
+                let isFirstRun = if case .database = failure { !statement.options.isRepetition } else { false }
                 return statement.refuse(isFirstRun ? .transactionGone(id) : .notRepeated("its first run may still commit"))
             }
             guard case .alreadyCommitted = failure else { return statement.refuse(Self.replyError(failure, id)) }

@@ -45,4 +45,6 @@ final class ForwardedReplies: ReplySink {
 
     /// Ends a reply with the state that the session now has on this node.
     func send(_ report: MasterSessionReport) { send(.sessionState, report.forwardingBytes) }
+
+    func sendCarriedVariables(_ report: MasterSessionReport) { send(.carriedVariables, report.forwardingBytes) }
 }

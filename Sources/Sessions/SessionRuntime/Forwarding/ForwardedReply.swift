@@ -7,7 +7,10 @@ import StatementGate
 ///
 /// Each part is one packet: a byte for its kind, then its payload. `sessionState` follows the last part of a reply.
 enum ForwardedReply {
-    enum Kind: UInt8 { case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress, announcedResult }
+    enum Kind: UInt8 {
+        case column = 1, lastColumn, row, rowPiece, ended, failed, done, sessionState, prepared, wantsFile, progress, announcedResult
+        case carriedVariables
+    }
 
     /// A part must be able to hold the largest row that is forwarded in one piece, and its header.
     static let partBytesMax = 4 << 20
@@ -25,6 +28,8 @@ enum ForwardedReply {
     case done([ReplyField])
     /// The state that now pins the session on the master, and its lexical mode there.
     case sessionState(MasterSessionReport)
+    /// The state after the master has turned the session's user variables into settings. It belongs to no reply.
+    case carriedVariables(MasterSessionReport)
 
     /// Returns nil if the packet is malformed or of an unknown kind.
     init?(_ payload: UnsafeRawBufferPointer) {
@@ -49,6 +54,7 @@ enum ForwardedReply {
                 while !reader.unreadBytes.isEmpty { fields.append(try ReplyField(&reader)) }
                 self = .done(fields)
             case .sessionState: self = .sessionState(try MasterSessionReport(&reader))
+            case .carriedVariables: self = .carriedVariables(try MasterSessionReport(&reader))
             }
         } catch {
             return nil
@@ -210,6 +216,7 @@ extension MasterSessionReport {
             let variables = try reader.lengthEncodedText().split(separator: ",").map(String.init)
             details.settings.append(SessionSetting(Set(variables), [UInt8](try reader.lengthEncodedString())))
         }
+        if !reader.unreadBytes.isEmpty { details.writes = TransactionWrites(rawValue: try reader.integer(UInt8.self)) }
         self.details = details
     }
 
@@ -225,6 +232,7 @@ extension MasterSessionReport {
             bytes.append(lengthEncoded: Array(setting.variables.sorted().joined(separator: ",").utf8))
             bytes.append(lengthEncoded: setting.sql)
         }
+        if let writes = details.writes { bytes.append(writes.rawValue) }
         return bytes
     }
 }

@@ -121,8 +121,10 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .options(let options, let isDriver): return ClientRequest.begin(options, isDriver: isDriver).forwardingBytes
         case .database(let name): return ClientRequest.sql(SQLText.useStatement(name)).forwardingBytes
         case .identity:
-            return ClientRequest.identity(scope.id, isBoundToMaster: scope.state.isBoundToMaster, lastInsertID: scope.localState.lastInsertID)
-                .forwardingBytes
+            let identity = ForwardedIdentity(
+                id: scope.id, isBoundToMaster: scope.state.isBoundToMaster, lastInsertID: scope.localState.lastInsertID, level: .current,
+                mayHaveLostSequenceValues: scope.localState.sequenceValues.mayExist)
+            return ClientRequest.identity(identity).forwardingBytes
         case .beginSnapshot: return ClientRequest.sql(Array("START TRANSACTION WITH CONSISTENT SNAPSHOT".utf8)).forwardingBytes
         case .setting(let sql, _): return ClientRequest.sql(sql).forwardingBytes
         case .autocommitOff: return ClientRequest.sql(Statement.autocommitOffSQL).forwardingBytes
@@ -141,7 +143,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         if let problem = ForwardingGreeting.rejectionReason(in: line, from: dialedMasterAddress?.description ?? "-", environment.node.configuration) {
             return reportConnectionLoss(problem)
         }
-        let actions = scope.state.forwarding.greetingAccepted(acceptsIdentity: ForwardingGreeting.acceptsIdentity(line))
+        let actions = scope.state.forwarding.greetingAccepted(level: ForwardingGreeting.level(line))
         if let actions { perform(actions) } else { protocolViolated() }
     }
 
@@ -151,6 +153,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
         case .sessionState(let report):
             guard let actions = scope.state.forwarding.sessionStateReported(report) else { return protocolViolated() }
             return perform(actions)
+        case .carriedVariables(let report): return scope.state.forwarding.variablesCarried(report)
         case .announcedResult(let result): return scope.state.forwarding.resultAnnounced(result)
         // The master closes a session that has been idle for too long.
         case .failed(let error) where scope.state.forwarding.isIdle: return reportConnectionLoss("the master ended it: \(error.codeAndMessage)")
@@ -197,7 +200,7 @@ final class ForwardingExecutor: StatementExecutor, ForwardedConnectionOwner {
             replies.ended(end)
         case .failed(let error): replies.failed(error)
         case .done(let fields): replies.commandSucceeded(fields)
-        case .sessionState, .announcedResult: break
+        case .sessionState, .announcedResult, .carriedVariables: break
         }
         return true
     }

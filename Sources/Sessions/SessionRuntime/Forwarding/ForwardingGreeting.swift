@@ -1,6 +1,7 @@
 import ClusterModel
 import Consensus
 import NodeCore
+import SessionMachine
 import TextProtocol
 
 /// The exchange that opens a forwarded session: `.forwarded <slave> <version>`, and one line of text in reply.
@@ -20,10 +21,16 @@ enum ForwardingGreeting {
     }
 
     /// The reply has a prefix of the master's data directory UUID, by which the slave checks that it has reached its own cluster.
-    static func acceptanceReply(_ node: NodeFacts) -> [ReplyField] { [.text("folder", String(node.uuid.prefix(8))), .number("identity", 1)] }
+    static func acceptanceReply(_ node: NodeFacts) -> [ReplyField] {
+        [.text("folder", String(node.uuid.prefix(8))), .number("identity", UInt64(ForwardingLevel.current.rawValue))]
+    }
 
-    /// Whether the master accepts `ClientRequest.identity`, which release 0.1.0 does not.
-    static func acceptsIdentity(_ line: [UInt8]) -> Bool { line.contains(Array(" identity=".utf8)) }
+    /// Returns the level that both this node and the master understand.
+    static func level(_ line: [UInt8]) -> ForwardingLevel {
+        guard let field = line.firstRange(of: " identity=".utf8) else { return .statements }
+        let digits = line[field.upperBound...].prefix { $0 > UInt8(ascii: " ") }
+        return UInt8(String(decoding: digits, as: UTF8.self)).flatMap(ForwardingLevel.init) ?? .current
+    }
 
     /// Returns the reason why the slave cannot use a connection that got this reply, if any.
     static func rejectionReason(in line: [UInt8], from address: String, _ configuration: Configuration) -> String? {

@@ -1,5 +1,6 @@
 import ClusterModel
 import MariaDBConnector
+import MySQLProtocol
 import SessionMachine
 import StatementGate
 
@@ -59,6 +60,7 @@ struct SessionDefaults: Equatable {
     func connectionSetupSQL(statementMs: Int, waitTimeoutS: Int) -> String {
         """
         SET SESSION sql_mode='\(sqlMode)', autocommit=1, max_statement_time=\(Double(statementMs) / 1000), wait_timeout=\(waitTimeoutS), \
+        \(TransactionTracker.variable)=STATE, \
         session_track_schema=1, session_track_state_change=1, session_track_system_variables=\(TrackingSettings.trackedVariables)
         """
     }

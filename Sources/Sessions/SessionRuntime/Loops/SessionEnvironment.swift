@@ -65,7 +65,7 @@ package final class SessionEnvironment {
     let orphanedCommits: OrphanedCommits
     let statefulRoutines: StatefulRoutines
     let variableAssigningRoutines: StatefulRoutines
-    let nonTransactionalObjects: NonTransactionalObjects
+    private let objectCatalog: ObjectCatalog
     /// The loop time at which the current switchover began, if there is one.
     private(set) var switchoverBeganAtMs: Int?
     let meter: LoopMeter
@@ -91,7 +91,7 @@ package final class SessionEnvironment {
         orphanedCommits = OrphanedCommits(pool)
         statefulRoutines = StatefulRoutines(administratorConnection, leaving: .any)
         variableAssigningRoutines = StatefulRoutines(administratorConnection, leaving: .userVariable)
-        nonTransactionalObjects = NonTransactionalObjects(administratorConnection)
+        objectCatalog = ObjectCatalog(administratorConnection)
         authenticator = Authenticator(
             nodeView, common.slots, services.logins, pool: pool, lookups: administratorConnection, rights: common.privilegeGeneration)
         admin = AdminGateway(nodeView, services.admin, log: log)
@@ -160,6 +160,13 @@ package final class SessionEnvironment {
         (lexicalMode, conditions.defaultAutocommit) = (defaults.lexicalMode, defaults.autocommit)
         sharedReadLanes.retire()
         pool.use(new.target, administrator: new.administratorAccount)
+    }
+
+    /// Calls `done` with the names that lead to the hazard on this master, or with nil if they cannot be read.
+    func objects(reaching hazard: ObjectCatalog.Hazard, done: @escaping (ObjectNames?) -> Void) {
+        let generation =
+            (hazard == .nonTransactionalTable ? sharedState.schemaGeneration : sharedState.routineGeneration) + conditions.roleChangeCount
+        objectCatalog.names(reaching: hazard, generation: generation, done: done)
     }
 
     /// Stops opening connections for clients' statements.

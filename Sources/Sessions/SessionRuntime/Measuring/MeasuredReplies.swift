@@ -27,6 +27,8 @@ final class MeasuredReplies: ReplySink {
     var summary: ReplySummary?
     /// Whether the current statement is a replay, whose reply the client has already.
     var isMuted = false
+    /// Whether the last reply was an error or had warnings.
+    private(set) var hadConditions: Bool = false
 
     init(_ client: any ReplySink) { self.clientSink = client }
 
@@ -88,7 +90,9 @@ final class MeasuredReplies: ReplySink {
     // MARK: ReplySink
 
     func columns(_ columns: [ColumnDefinition]) {
-        guard capture == nil, summarize(1, UInt64(columns.count)) else { return }
+        guard capture == nil else { return }
+        if summary != nil { for column in columns { column.name.withUnsafeBytes { _ = summarize($0) } } }
+        guard summarize(1, UInt64(columns.count)) else { return }
         endpointFilter?.columns = columns
         clientSink.columns(columns)
     }
@@ -116,6 +120,9 @@ final class MeasuredReplies: ReplySink {
     func ended(_ end: ResultEnd) {
         guard capture == nil else { return }
         if end.insertID != 0 { summary?.insertID = end.insertID }
+        hadConditions = end.warningCount > 0
+        // The message of an UPDATE has the number of matched rows.
+        if summary != nil { end.infoMessage.withUnsafeBytes { _ = summarize($0) } }
         guard summarize(2 + end.warningCount << 8, end.affectedRows, end.insertID) else { return }
         currentRun.rowCount &+= Int(exactly: end.affectedRows) ?? 0
         clientSink.ended(end)
@@ -126,7 +133,9 @@ final class MeasuredReplies: ReplySink {
             summary?.heldError = error
             return
         }
-        summary?.errorCode = error.code
+        summary?.error = error
+        hadConditions = true
+        error.message.withUnsafeBytes { _ = summarize($0) }
         let number: UInt64 = if case .database(let number) = error.code { UInt64(number) } else { 0 }
         guard summarize(3, number) else { return }
         currentRun.hasFailed = true

@@ -73,7 +73,7 @@ final class TransactionReplayer {
         case .rewind(let checkpoint): driver.apply(scope.state.rewind(to: checkpoint, environment.conditions))
         case .replay(let entry):
             (scope.replies.summary, scope.replies.isMuted) = (ReplySummary(), true)
-            driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: true))
+            driver.submit(entry.sql, entry.form, number: 0, RunOptions(pinnedValues: entry.values, isRepetition: !entry.isConfirmed))
         case .resume(let request, let isRepetition):
             driver.submit(request.sql, request.form, number: request.number, RunOptions(isRepetition: isRepetition))
         case .abandon(let error): scope.state.transactionAbandoned(with: error)

@@ -13,6 +13,7 @@ struct AlterTable {
     private(set) var addsVersioning = false
     private(set) var dropsKeyOrColumn = false
     private(set) var droppedKeys: [[UInt8]] = []
+    private(set) var columnChanges: [ColumnChange] = []
 
     init(_ tokens: TokenBuffer, from index: Int) {
         guard index < tokens.elements.count else { return }
@@ -26,7 +27,15 @@ struct AlterTable {
         if tokens.word(start) == "wait", start + 1 < item.upperBound, tokens.elements[start + 1].kind == .number { start += 2 }
         switch tokens.word(start) {
         case "add": analyzeAdd(tokens, start + 1..<max(start + 1, item.upperBound))
-        case "modify", "change": analyzeColumn(tokens, start + 1..<max(start + 1, item.upperBound), isNew: false)
+        case "modify", "change":
+            analyzeColumn(tokens, start + 1..<max(start + 1, item.upperBound), isNew: false)
+            var name = start + (tokens.word(start + 1) == "column" ? 2 : 1)
+            if tokens.hasWords("if", "exists", at: name) { name += 2 }
+            let first = tokens.word(start) == "change" ? name + 1 : name
+            guard let column = TableColumn(tokens, first..<max(first, item.upperBound)) else { return }
+            columnChanges.append(.define(column, replacing: tokens.name(name).lowercased()))
+        case "rename" where tokens.word(start + 1) == "column":
+            columnChanges.append(.rename(tokens.name(item.upperBound - 3).lowercased(), to: tokens.name(item.upperBound - 1).lowercased()))
         case "drop": analyzeDrop(tokens, start + 1..<max(start + 1, item.upperBound))
         case "discard", "import": if tokens.hasTopLevelWord(["tablespace"], in: item) { movesTablespace = true }
         case "alter", "rename", "convert": break
@@ -55,6 +64,7 @@ struct AlterTable {
 
     private mutating func analyzeColumn(_ tokens: TokenBuffer, _ column: Range<Int>, isNew: Bool) {
         if tokens.hasNondeterministicExpression(in: column) { hasNondeterministicColumn = true }
+        if isNew, let new = TableColumn(tokens, column) { columnChanges.append(.define(new, replacing: nil)) }
         if isNew, tokens.hasNondeterministicDefault(in: column) { addsNondeterministicDefault = true }
         let behindName = min(column.lowerBound + 1, column.upperBound)..<column.upperBound
         if tokens.hasTopLevelWord(["auto_increment", "serial"], in: behindName) {

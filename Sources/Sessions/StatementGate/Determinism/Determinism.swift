@@ -73,6 +73,8 @@ package struct TablePrecondition: Sendable, Hashable {
         case isUnversioned
         /// No foreign key refers to a table of the database. This check names only a database.
         case hasNoReferencedTables
+        /// The changes add no column that MariaDB replicates wrongly. Without changes, the table is copied, and must have no such column.
+        case hasReplicableColumns(after: [ColumnChange])
     }
 
     /// The table's database, or nil for the session's current database.
@@ -89,6 +91,8 @@ package struct TablePrecondition: Sendable, Hashable {
         switch requirement {
         case .isEmpty, .hasStableRowOrder, .hasUniqueKey, .hasNoReferencedTables: false
         case .hasUniqueKeyIfSpatial, .isPermanent, .hasNoCascade, .isUnversioned: true
+        case .hasReplicableColumns(let changes):
+            !changes.contains { if case .define(let column, _) = $0 { column.isStoredExpression } else { false } }
         }
     }
 }

@@ -11,6 +11,9 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
     case externalEngine
     case spatialWithoutUniqueKey
     case versionedCascade
+    case transactionVersioning
+    case timeZoneInStoredColumn
+    case uncheckedStoredColumn
     case renamedTemporaryTable
     case localStatistics
     case innoDBStatisticsWrite
@@ -46,6 +49,14 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .versionedCascade:
             "rows that CASCADE or SET NULL changes in a system-versioned table get different timestamps on each node; use RESTRICT and "
                 + "change the rows with statements or a trigger, or omit SYSTEM VERSIONING"
+        case .transactionVersioning:
+            "the server logs changes to a table that is versioned by transaction ID as statements, and each node has its own IDs; declare "
+                + "ROW START and ROW END as TIMESTAMP(6)"
+        case .timeZoneInStoredColumn:
+            "slaves compute a stored column again in their own time zone, and this expression converts a TIMESTAMP; make the column "
+                + "VIRTUAL, derive it from a DATETIME or from UNIX_TIMESTAMP(column), or fill it with a trigger"
+        case .uncheckedStoredColumn:
+            "the node must compare a new stored column with the table's other columns, and cannot do so here; send the ALTER TABLE alone"
         case .renamedTemporaryTable:
             "other nodes would try to rename a table that exists only in this session; use ALTER TABLE … RENAME for a temporary table"
         case .localStatistics: "the statement would collect statistics on this node only; omit LOCAL or NO_WRITE_TO_BINLOG"
@@ -75,6 +86,9 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .externalEngine: "`ENGINE=CONNECT`, `FEDERATED`, `S3`, `SPIDER`, …"
         case .spatialWithoutUniqueKey: "a `SPATIAL` key in an InnoDB table without a `PRIMARY` or `UNIQUE` key"
         case .versionedCascade: "`WITH SYSTEM VERSIONING` together with `FOREIGN KEY … ON DELETE CASCADE`, `SET NULL`, …"
+        case .transactionVersioning: "`BIGINT UNSIGNED AS ROW START`"
+        case .timeZoneInStoredColumn: "`… AS (DATE(ts)) STORED` of a `TIMESTAMP`, or `… AS (UNIX_TIMESTAMP(dt)) STORED` of a `DATETIME`"
+        case .uncheckedStoredColumn: "`ALTER TABLE … AS (…) STORED` in a stored program, or among other statements"
         case .renamedTemporaryTable: "`RENAME TABLE` of a temporary table"
         case .localStatistics: "`ANALYZE LOCAL TABLE … PERSISTENT FOR …`"
         case .innoDBStatisticsWrite: "changes to `mysql.innodb_table_stats`, `mysql.innodb_index_stats`"

@@ -82,7 +82,10 @@ extension StatementParser {
         guard let name = tokens.tableName(at: index) else { return }
         var rest = name.next..<tokens.elements.count
         var elements: [Range<Int>] = []
-        if tokens.word(name.next) == "like" || tokens.isCharacter(name.next, "(") && tokens.word(name.next + 1) == "like" { return }
+        if tokens.word(name.next) == "like" || tokens.isCharacter(name.next, "(") && tokens.word(name.next + 1) == "like" {
+            guard let original = tokens.tableName(at: name.next + (tokens.isCharacter(name.next, "(") ? 2 : 1)) else { return }
+            return addTablePrecondition(original, .hasReplicableColumns(after: []), else: .uncheckedStoredColumn)
+        }
         if tokens.isCharacter(name.next, "("), !Self.queries.contains(tokens.word(name.next + 1)), !tokens.isCharacter(name.next + 1, "(") {
             let end = tokens.indexAfterParentheses(name.next, in: rest)
             elements = tokens.splitAtCommas(in: name.next + 1..<max(name.next + 1, end - 1))
@@ -99,12 +102,28 @@ extension StatementParser {
         if query != nil, tokens.hasTopLevelWord(["ignore"], in: options) { record(.createIgnoreSelect) }
         analyzeTableOptions(tokens, engines)
         if elements.contains(where: { tokens.hasNondeterministicExpression(in: $0) }) { record(.nondeterministicColumn) }
+        analyzeColumns(elements.compactMap { TableColumn(tokens, $0) }, tokens, query: query.map { $0..<rest.upperBound })
         if tokens.isSystemVersioned, tokens.hasCascade { record(.versionedCascade) }
         let isSpatial = elements.contains { tokens.word($0.lowerBound) == "spatial" }
         if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) {
             record(.spatialWithoutUniqueKey)
         }
     }
+
+    private mutating func analyzeColumns(_ declared: [TableColumn], _ tokens: TokenBuffer, query: Range<Int>?) {
+        var columns = declared
+        if let query {
+            // Any column that the query supplies may be a TIMESTAMP.
+            let (known, hasStar) = (Set(declared.map(\.name)), query.contains { tokens.isCharacter($0, "*") })
+            let candidates = Set((hasStar ? tokens.indices : query).map { tokens.name($0).lowercased() })
+            columns += candidates.subtracting(known).subtracting(Self.expressionWords).map { TableColumn(timestampNamed: $0) }
+        }
+        if let reason = ColumnHazards(columns).reasons.first?.reason { record(reason) }
+    }
+
+    private static let expressionWords: Set<String> = [
+        "", "and", "or", "not", "is", "null", "case", "when", "then", "else", "in", "like", "div", "mod", "as",
+    ]
 
     /// The DDL kinds to record for CREATE TABLE … SELECT. They depend on the sql_mode, under which the server generates the logged definition.
     private var createFromQueryKinds: DDLKinds {
@@ -198,6 +217,8 @@ extension StatementParser {
         analyzeTableOptions(tokens, changes.engines)
         if changes.movesTablespace { record(.tablespaceFile) }
         if changes.hasNondeterministicColumn { record(.nondeterministicColumn) }
+        // This check comes first, because one that locks the table is the last to run.
+        analyzeColumnChanges(changes.columnChanges, table)
         if changes.addsNondeterministicDefault { addTablePrecondition(table, .isEmpty, else: .nondeterministicDefault) }
         if changes.assignsAutoIncrement {
             addTablePrecondition(table, .hasStableRowOrder, else: .unorderedAutoIncrement, numbered: changes.autoIncrementColumn)
@@ -207,6 +228,20 @@ extension StatementParser {
         }
         analyzeKeyChanges(changes, table)
         analyzeSystemVersioning(changes, tokens, table)
+    }
+
+    private mutating func analyzeColumnChanges(_ changes: [ColumnChange], _ table: (database: [UInt8]?, table: [UInt8], next: Int)) {
+        let mayAddHazard = changes.contains { change in
+            guard case .define(let column, let replaced) = change else { return false }
+            // An existing expression may use a column whose type changes.
+            return column.generation != .none || replaced != nil
+        }
+        guard mayAddHazard else { return }
+        let addsTransactionIDs = changes.contains {
+            if case .define(let column, nil) = $0 { column.generation == .rowStart && !column.isTimestamp } else { false }
+        }
+        if addsTransactionIDs { return record(.transactionVersioning) }
+        addTablePrecondition(table, .hasReplicableColumns(after: changes), else: .uncheckedStoredColumn)
     }
 
     private mutating func analyzeKeyChanges(_ changes: AlterTable, _ table: (database: [UInt8]?, table: [UInt8], next: Int)) {

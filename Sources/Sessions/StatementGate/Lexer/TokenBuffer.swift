@@ -53,6 +53,9 @@ struct TokenBuffer {
 
     var indices: Range<Int> { 0..<elements.count }
 
+    /// The indexes before the first semicolon.
+    var firstStatement: Range<Int> { 0..<(elements.firstIndex { $0.isCharacter(";") } ?? elements.count) }
+
     mutating func append(_ token: Token, _ lexer: Lexer) {
         let hasContent = token.isName || token.kind == .string
         let content = token.kind == .word ? Array(lexer.text[token.range]) : hasContent ? lexer.decoded(token) : []

@@ -79,6 +79,8 @@
     package static let beginsSnapshot = SessionFacts(rawValue: 1 << 40)
     /// LAST_INSERT_ID(expression)
     package static let setsLastInsertID = SessionFacts(rawValue: 1 << 41)
+    /// START TRANSACTION WITH CONSISTENT SNAPSHOT, with or without an access mode.
+    package static let takesSnapshot = SessionFacts(rawValue: 1 << 42)
 }
 
 /// A statement's effect on the session's transaction.

@@ -65,7 +65,7 @@ extension StatementParser {
                 }
             } while try accept(",")
         }
-        if hasSnapshot, !hasAccessMode { result.sessionFacts.formUnion(.beginsSnapshot) }
+        if hasSnapshot { result.sessionFacts.formUnion(hasAccessMode ? .takesSnapshot : [.takesSnapshot, .beginsSnapshot]) }
         try parseEnd(with: .begin(readOnly: readOnly))
     }
 

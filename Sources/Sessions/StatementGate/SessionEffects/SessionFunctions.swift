@@ -37,7 +37,10 @@ package struct SessionFunctions {
         if let query = showProcessList(tokens) { return Array(query.utf8) }
         var functions = self
         if tokens.indices.contains(where: { Self.threadIDColumns.contains(tokens.name($0)) }) { functions.sessionID = nil }
-        var edits = tokens.indices.flatMap { functions.edits(at: $0, tokens) }
+        var edits = tokens.firstStatement.flatMap { functions.edits(at: $0, tokens) }
+        // A later statement of the text reads the counts of its own predecessor.
+        functions.counts = [:]
+        edits += tokens.indices.dropFirst(tokens.firstStatement.count).flatMap { functions.edits(at: $0, tokens) }
         guard !edits.isEmpty else { return nil }
         edits += Self.aliases(sql, tokens, changedOffsets: edits.map(\.range.lowerBound))
         var result = sql

@@ -47,6 +47,9 @@ package final class JournalReader: @unchecked Sendable {
     private var buffer: [UInt8] = []
     /// The state of a partly read event that is larger than a chunk.
     private var partialEvent: (sum: EventChecksumVerifier, packets: StreamingPacketWriter)?
+    /// Set while that event ends a statement that `splitter` has split.
+    private var endPatch: RowStatementSplitter.EndPatch?
+    private var splitter: RowStatementSplitter = RowStatementSplitter()
     /// The replica's current file name, which a heartbeat must contain.
     package private(set) var fileName = ""
     /// Set for the slave's own database. Change it only between reads.
@@ -198,15 +201,26 @@ package final class JournalReader: @unchecked Sendable {
             withUnsafeBytes(of: UInt8(0)) { packets.append($0, sequence: &packetSequence, into: &out) }
         }
         partialEvent = (EventChecksumVerifier(eventBytes: header.eventBytes), packets)
+        guard planner != nil, !isSkippingTransaction else { return }
+        let next = typeOfEvent(at: header.eventBytes)
+        if buffer.withUnsafeBytes({ splitter.endsStatement(after: $0) { next } }) { endPatch = .init(eventBytes: header.eventBytes) }
+    }
+
+    /// Returns the type of the event at this offset from the buffer's start, even if the buffer ends before it.
+    private func typeOfEvent(at start: Int) -> EventType? {
+        let place = start + 4
+        let byte = place < buffer.count ? buffer[place] : (try? FileIO.read(descriptor, from: offset + place, count: 1))?.first
+        return byte.map(EventType.init)
     }
 
     /// Forwards the buffered part of the current large event and returns its length. If the checksum is wrong, the last piece is withheld, so
     /// that the database discards the incomplete event.
     private func continueLargeEvent(_ out: inout [UInt8]) throws(JournalReadProblem) -> Int {
         guard var (sum, packets) = partialEvent else { return 0 }
-        let piece = buffer.prefix(sum.remainingBytes)
+        var piece = Array(buffer.prefix(sum.remainingBytes))
         piece.withUnsafeBytes { sum.update($0, Digests.crc32) }
         guard sum.remainingBytes > 0 || sum.isValid else { throw .damaged(fileName, .badChecksum) }
+        endPatch?.apply(to: &piece, Digests.crc32)
         if !isSkippingTransaction {
             switch outputFormat {
             case .packets: piece.withUnsafeBytes { packets.append($0, sequence: &packetSequence, into: &out) }
@@ -214,6 +228,7 @@ package final class JournalReader: @unchecked Sendable {
             }
         }
         partialEvent = sum.remainingBytes > 0 ? (sum, packets) : nil
+        if partialEvent == nil, endPatch.take() != nil { splitter.beginStatement { appendEvent($0, &out) } }
         return piece.count
     }
 
@@ -281,12 +296,12 @@ package final class JournalReader: @unchecked Sendable {
             let event = UnsafeRawBufferPointer(rebasing: bytes[range])
             // The data may have been corrupted on disk since it was written. Detect that here, before it reaches the database.
             guard header.type == .formatDescription || verifyChecksum(event: event, Digests.crc32) else { return .failure(.badChecksum) }
-            return Result { () throws(BinlogError) in try forwardEvent(header, event, &out) }
+            return Result { () throws(BinlogError) in try forwardEvent(header, event, end: range.upperBound, &out) }
         }
         if case .failure(let error) = result { throw .damaged(fileName, error) }
     }
 
-    private func forwardEvent(_ header: EventHeader, _ event: UnsafeRawBufferPointer, _ out: inout [UInt8]) throws(BinlogError) {
+    private func forwardEvent(_ header: EventHeader, _ event: UnsafeRawBufferPointer, end: Int, _ out: inout [UInt8]) throws(BinlogError) {
         switch header.type {
         case .formatDescription:
             let format = try FormatDescription(event: event, checksum: Digests.crc32)
@@ -301,9 +316,11 @@ package final class JournalReader: @unchecked Sendable {
             if isSkippingTransaction { return }
             guard position.isFollowed(by: gtid) else { throw .gap(gtid, after: position) }
             position = Position(gtid)
-            appendEvent(event, &out)
+            fallthrough
         default:
-            if !isSkippingTransaction { appendEvent(event, &out) }
+            guard !isSkippingTransaction else { return }
+            guard planner != nil else { return appendEvent(event, &out) }
+            splitter.forward(event, nextType: { typeOfEvent(at: end) }, Digests.crc32) { appendEvent($0, &out) }
         }
     }
 }

@@ -1,0 +1,72 @@
+import ClusterModel
+package import EventLoop
+import MariaDBConnector
+package import NodeLogging
+
+/// Advances the sequences of column defaults past the values in their columns, before a database takes clients' writes.
+///
+/// MariaDB does not log the values that a default draws in a statement that involves a trigger, a stored function or a foreign key's parent.
+/// Any copy of the database would hand them out again. The repair is not logged, because each later master repeats it.
+@LoopActor package struct SequenceRepair {
+    private typealias Rows = [[String?]]
+
+    /// The condition on `information_schema.COLUMNS c` for a column whose default may draw values that are not logged.
+    nonisolated static let columnCondition: String = """
+        c.COLUMN_DEFAULT LIKE '%nextval(`%' AND c.TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') \
+        AND (EXISTS (SELECT 1 FROM mysql.proc WHERE db <> 'sys' AND type <> 'PROCEDURE') \
+        OR EXISTS (SELECT 1 FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA <> 'sys') \
+        OR (c.TABLE_SCHEMA, c.TABLE_NAME) IN (SELECT UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME FROM information_schema.REFERENTIAL_CONSTRAINTS))
+        """
+    /// The condition for a default that is nothing but the sequence's value, as the server prints it.
+    nonisolated static let repairableCondition: String = "c.COLUMN_DEFAULT REGEXP '^nextval[(]`([^`]|``)+`[.]`([^`]|``)+`[)]$'"
+
+    private static let sequenceExistsSQL: String = """
+        SELECT 1 FROM information_schema.TABLES WHERE TABLE_TYPE = 'SEQUENCE' \
+        AND TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') LIMIT 1
+        """
+
+    private let control: ControlConnection
+    private let log: NodeLog
+
+    package init(_ database: LocalDatabase, _ log: NodeLog) { (control, self.log) = (database.control, log) }
+
+    /// A failure is logged and does not stop the node, because most columns have a key that refuses a repeated value.
+    package func run(_ done: @escaping @LoopActor () -> Void) {
+        query(Self.sequenceExistsSQL) { found in
+            guard !found.isEmpty else { return done() }
+            let columns = """
+                SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_DEFAULT, NUMERIC_PRECISION FROM information_schema.COLUMNS c \
+                WHERE \(Self.repairableCondition) AND \(Self.columnCondition)
+                """
+            query(columns) { repair($0[...], done) }
+        }
+    }
+
+    private func repair(_ columns: Rows.SubSequence, _ done: @escaping @LoopActor () -> Void) {
+        guard let row = columns.first else { return done() }
+        let table = "\(Quoting.identifier(row[0] ?? "")).\(Quoting.identifier(row[1] ?? ""))"
+        let value = row[4] == nil ? "CAST(\(Quoting.identifier(row[2] ?? "")) AS SIGNED)" : Quoting.identifier(row[2] ?? "")
+        let sequence = (row[3] ?? "").dropFirst("nextval(".count).dropLast()
+        let next: @LoopActor (Rows) -> Void = { _ in repair(columns.dropFirst(), done) }
+        // A sequence that cycles repeats its values by design.
+        query("SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value) FROM \(sequence) WHERE NOT cycle_option")
+        {
+            guard let state = $0.first, let first = state[1], let end = state[2] else { return next([]) }
+            let (function, range) = state[0] == "1" ? ("MIN", "\(end) AND \(first)") : ("MAX", "\(first) AND \(end)")
+            query("SELECT CAST(\(function)(\(value)) AS DECIMAL(20)) FROM \(table) WHERE \(value) BETWEEN \(range)") {
+                guard let last = $0.first?[0] else { return next([]) }
+                log.notice("a sequence is advanced past the values of a column that draws from it", ["sequence": "\(sequence)", "table": table])
+                query("DO SETVAL(\(sequence), \(last))", next)
+            }
+        }
+    }
+
+    private func query(_ sql: String, _ done: @escaping @LoopActor (Rows) -> Void) {
+        control.query("SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql) { result in
+            if case .failure(let error) = result {
+                log.error("a sequence could not be compared with its columns, and may repeat values", ["statement": sql, "error": "\(error)"])
+            }
+            done((try? result.get())?.rows ?? [])
+        }
+    }
+}

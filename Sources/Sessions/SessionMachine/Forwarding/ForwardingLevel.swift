@@ -1,0 +1,12 @@
+/// The additions to the forwarding protocol that a node understands. Each level includes the earlier ones.
+package enum ForwardingLevel: UInt8, Comparable, Sendable {
+    case statements
+    /// Release 0.2.0 has the session's identity and `RunOptions`.
+    case runOptions
+    /// From release 0.3.0 on, a master checks whether an insert ID may be pinned, and a slave accepts user variables before a switchover.
+    case checkedReplay
+
+    package static let current: ForwardingLevel = .checkedReplay
+
+    package static func < (one: ForwardingLevel, other: ForwardingLevel) -> Bool { one.rawValue < other.rawValue }
+}

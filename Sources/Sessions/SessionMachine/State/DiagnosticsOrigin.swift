@@ -1,0 +1,28 @@
+import StatementGate
+
+/// The connections that hold the counts and conditions of a session's earlier statements. Any other connection would give wrong ones.
+struct DiagnosticsOrigin {
+    /// The number changes whenever the session loses its connection on that side.
+    enum Place: Equatable {
+        case local(Int)
+        case master(Int)
+    }
+
+    /// `ROW_COUNT()` and the warnings belong to the last statement.
+    private var lastStatement: Place?
+    /// `FOUND_ROWS()` belongs to the last query.
+    private var lastQuery: Place?
+
+    mutating func statementRan(at place: Place, setsFoundRows: Bool) {
+        lastStatement = place
+        if setsFoundRows { lastQuery = place }
+    }
+
+    /// - Parameters:
+    ///   - place: the connection that would answer.
+    ///   - hadConditions: whether the last reply was an error or had warnings. If it had none, every connection gives the same answer.
+    func isAvailable(_ wanted: EarlierValues, at place: Place, hadConditions: Bool) -> Bool {
+        if wanted.readsFoundRows, lastQuery ?? place != place { return false }
+        return lastStatement ?? place == place || !wanted.readsRowCount && (wanted.readsFoundRows || !hadConditions)
+    }
+}

@@ -1,0 +1,27 @@
+/// The whereabouts of a session's `LASTVAL()` values. They exist only in the database connection that drew them, and cannot be copied.
+///
+/// Any write may draw a value through a default or a trigger, so this type overestimates.
+package struct SequenceValues {
+    package enum Place: Equatable {
+        case connection(id: UInt, resetCount: UInt)
+        case anotherNode
+    }
+
+    private var place: Place?
+    private var hasMoved: Bool = false
+    /// Whether a change of master has taken the values, and a stored definition may read them.
+    package private(set) var mayHaveHiddenReaders: Bool = false
+
+    package var mayExist: Bool { place != nil }
+
+    /// Whether a NULL from `LASTVAL()` on this connection may stand for a value that the session has lost.
+    package func mayBeMissing(at current: Place) -> Bool { hasMoved || wereLastDrawn(awayFrom: current) }
+
+    package func wereLastDrawn(awayFrom current: Place) -> Bool { place != nil && place != current }
+
+    package mutating func recordPossibleDraw(at current: Place) { (hasMoved, place) = (mayBeMissing(at: current), current) }
+
+    package mutating func masterChanged() { if mayExist { (place, mayHaveHiddenReaders) = (.anotherNode, true) } }
+
+    package mutating func hiddenReadersRuledOut() { mayHaveHiddenReaders = false }
+}

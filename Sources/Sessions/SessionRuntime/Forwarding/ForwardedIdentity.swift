@@ -1,0 +1,33 @@
+import ClusterModel
+import MySQLProtocol
+import SessionMachine
+
+/// The facts about a client's session that a slave gives to the master on each new connection.
+package struct ForwardedIdentity: Equatable, Sendable {
+    let id: SessionID
+    let isBoundToMaster: Bool
+    let lastInsertID: UInt64
+    /// The slave's level. The two last fields are sent from `ForwardingLevel.checkedReplay` on.
+    var level: ForwardingLevel = .runOptions
+    /// Whether an earlier connection of the session may have advanced a sequence.
+    var mayHaveLostSequenceValues: Bool = false
+
+    var encodedBytes: [UInt8] {
+        var bytes: [UInt8] = []
+        bytes.append(littleEndian: id.rawValue)
+        bytes.append(isBoundToMaster ? 1 : 0)
+        bytes.append(littleEndian: lastInsertID)
+        return level < .checkedReplay ? bytes : bytes + [level.rawValue, mayHaveLostSequenceValues ? 1 : 0]
+    }
+}
+
+extension ForwardedIdentity {
+    /// Returns nil if the session's ID is invalid.
+    init?(_ reader: inout PayloadReader) throws(TruncatedPayloadError) {
+        guard let id = SessionID(try reader.integer(UInt32.self)) else { return nil }
+        self.init(id: id, isBoundToMaster: try reader.integer(UInt8.self) != 0, lastInsertID: try reader.integer(UInt64.self))
+        guard !reader.unreadBytes.isEmpty else { return }
+        level = max(.checkedReplay, ForwardingLevel(rawValue: try reader.integer(UInt8.self)) ?? .current)
+        mayHaveLostSequenceValues = try reader.integer(UInt8.self) != 0
+    }
+}

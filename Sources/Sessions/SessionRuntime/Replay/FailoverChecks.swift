@@ -1,0 +1,133 @@
+import ClusterModel
+import MariaDBConnector
+import MySQLProtocol
+import SessionMachine
+import StatementGate
+
+/// The checks of a statement whose session has lost a connection, or that a former master may have run. Each refuses unless it is safe.
+struct FailoverChecks {
+    let scope: SessionScope
+    let lease: ConnectionLease
+    let mode: LexicalMode
+
+    private var environment: SessionEnvironment { scope.environment }
+
+    /// Whether `check` has anything to do.
+    static func areNeeded(for statement: LocalStatement, _ scope: SessionScope) -> Bool {
+        guard !statement.hasPassedFailoverChecks, statement.statement.form.executesStatement else { return false }
+        return statement.options.isRepetition || statement.options.pinnedValues != nil
+            || statement.classification.sessionFacts.contains(.readsLastSequenceValue)
+            || scope.environment.role == .master && inPlace(&scope.localState) { $0.sequenceValues.mayHaveHiddenReaders }
+    }
+
+    /// Calls `done` with the statement to run, unless the lease ends first.
+    func check(_ statement: LocalStatement, done: @escaping (Result<LocalStatement, ReplyError>) -> Void) {
+        var checked = statement
+        checked.hasPassedFailoverChecks = true
+        checkRepetition(statement) { error in
+            if let error { return done(.failure(error)) }
+            checkHiddenSequenceReads(statement.statement) { error in
+                if let error { return done(.failure(error)) }
+                checkSequenceReads(statement.statement) { error in
+                    if let error { return done(.failure(error)) }
+                    guard checked.options.pinnedValues?.insertID ?? 0 != 0 else { return done(.success(checked)) }
+                    mayPinInsertID(statement.statement) { mayPin in
+                        if !mayPin { checked.options.pinnedValues?.insertID = 0 }
+                        done(.success(checked))
+                    }
+                }
+            }
+        }
+    }
+
+    private func mayReach(_ hazard: ObjectCatalog.Hazard, _ statement: Statement, _ done: @escaping (Bool, _ isAbsent: Bool) -> Void) {
+        environment.objects(reaching: hazard) { names in
+            guard lease.isActive else { return }
+            guard names?.isEmpty != true else { return done(false, true) }
+            done(names?.mayBeNamed(by: SessionFunctions.identifiers(in: statement.sql, mode: mode)) ?? true, false)
+        }
+    }
+
+    // MARK: A second run
+
+    /// The first run's reply was lost, and with it the server's report on its writes. A second run is safe only if none of them can have lasted.
+    private func checkRepetition(_ local: LocalStatement, _ done: @escaping (ReplyError?) -> Void) {
+        let (statement, kind) = (local.statement, local.classification)
+        guard local.options.isRepetition, environment.role == .master, kind.transactionVerb == nil else { return done(nil) }
+        let refusal = ReplyError.notRepeated("its first run may have made a change that lasts")
+        // The system tables are not transactional.
+        let namesSystemTable =
+            scope.localState.database == SystemTables.databaseName
+            || SessionFunctions.identifiers(in: statement.sql, mode: mode)?.contains("mysql") != false
+        if kind.mayChangeData, namesSystemTable { return done(refusal) }
+        let wasRolledBack = lease.connection.inTransaction || !lease.connection.autocommit || local.options.outcomeID != nil
+        guard wasRolledBack || kind.isPlainRead else { return done(kind.mayChangeData ? refusal : nil) }
+        mayReach(wasRolledBack ? .nonTransactionalTable : .storedFunction, statement) { isReached, _ in done(isReached ? refusal : nil) }
+    }
+
+    /// Asks whether the statement's own table is the only one that can draw the pinned AUTO_INCREMENT value.
+    func mayPinInsertID(_ statement: Statement, _ done: @escaping (Bool) -> Void) {
+        let current = if case .execution(let values) = statement.form { values.database } else { lease.connection.database }
+        guard let insert = PlainInsert(statement.sql, statement.classification, mode: mode), let database = insert.database ?? current else {
+            return done(false)
+        }
+        let literal: ([UInt8]) -> String = { "CONVERT(\(SQLText.hexLiteral($0, in: lease.connection.charset)) USING utf8mb3)" }
+        let (schema, table) = (literal(database), literal(insert.table))
+        let sql = """
+            SET STATEMENT max_statement_time=2 FOR SELECT EXISTS (SELECT 1 FROM information_schema.TABLES \
+            WHERE TABLE_SCHEMA = \(schema) AND TABLE_NAME = \(table) AND TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED')) \
+            AND NOT EXISTS (SELECT 1 FROM information_schema.TRIGGERS \
+            WHERE EVENT_OBJECT_SCHEMA = \(schema) AND EVENT_OBJECT_TABLE = \(table) AND EVENT_MANIPULATION = 'INSERT') \
+            AND NOT EXISTS (SELECT 1 FROM mysql.proc WHERE type <> 'PROCEDURE' \
+            AND name IN (\((insert.calledNames.map { literal($0) + " COLLATE utf8mb3_general_ci" } + ["NULL"]).joined(separator: ", "))))
+            """
+        environment.administratorConnection.query(sql) { if lease.isActive { done((try? $0.get())?.firstField == "1") } }
+    }
+
+    // MARK: Lost sequence values
+
+    private func checkHiddenSequenceReads(_ statement: Statement, _ done: @escaping (ReplyError?) -> Void) {
+        let kind = statement.classification
+        guard scope.localState.sequenceValues.mayHaveHiddenReaders, environment.role == .master, kind.transactionVerb == nil,
+            kind.statementClass != .session || kind.mayChangeData
+        else { return done(nil) }
+        mayReach(.sequenceValue, statement) { isReached, isAbsent in
+            // The error ends a driver's session. A client of the text protocol continues without the values.
+            if isAbsent || isReached && !scope.state.isDriverClient { scope.localState.sequenceValues.hiddenReadersRuledOut() }
+            done(isReached ? .sequenceValuesLost : nil)
+        }
+    }
+
+    /// A value that the connection has is the session's latest. A NULL may stand for a lost one.
+    private func checkSequenceReads(_ statement: Statement, _ done: @escaping (ReplyError?) -> Void) {
+        guard statement.classification.sessionFacts.contains(.readsLastSequenceValue),
+            scope.localState.sequenceValues.mayBeMissing(at: lease.connection.sequencePlace)
+        else { return done(nil) }
+        guard let sequences = EarlierValues(statement.sql, statement.classification, mode: mode).sequences else { return done(.sequenceValuesLost) }
+        guard !sequences.isEmpty else { return done(nil) }
+        let values = sequences.map { sequence in
+            Array(", LASTVAL(".utf8) + (sequence.database.map { SQLText.quoted(name: $0) + ".".utf8 } ?? []) + SQLText.quoted(name: sequence.name)
+                + ")".utf8
+        }
+        lease.query(Array("SELECT \(StateReader.countColumns)".utf8) + values.joined() + " LIMIT 1".utf8) { result in
+            switch result {
+            case .failure(let error): done(error.replyBeforeStatement)
+            case .success(let found):
+                guard let row = found.rows.first, !row.contains(nil) else { return done(.sequenceValueLost) }
+                StateReader(scope: scope, lease: lease).saveCounts(row)
+                done(nil)
+            }
+        }
+    }
+}
+
+extension MariaDBConnection {
+    var sequencePlace: SequenceValues.Place { .connection(id: connectionID, resetCount: resetCount) }
+}
+
+extension ReplyError {
+    fileprivate static let sequenceValueLost: ReplyError = ReplyError(
+        .diagnosticsGone, "the session's LASTVAL() was in another database connection, and is gone; this was not run: call NEXTVAL() first")
+    fileprivate static let sequenceValuesLost: ReplyError = ReplyError(
+        .connectionLost, "the session's LASTVAL() values went with its database connection, and this statement may read one; it was not run")
+}

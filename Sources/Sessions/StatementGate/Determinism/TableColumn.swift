@@ -1,0 +1,67 @@
+/// The parts of a column's definition that decide whether a slave stores the same value as its master.
+package struct TableColumn: Hashable, Sendable {
+    enum Generation: Hashable, Sendable {
+        case none, rowStart
+        /// The lowercase names and the punctuation of the expression. Any other token is a `'`.
+        case expression([String], isStored: Bool)
+    }
+
+    /// The fields of `information_schema.COLUMNS` that `init(row:)` reads. The query must run with an empty `sql_mode`.
+    package static let catalogFields: [String] = ["COLUMN_NAME", "DATA_TYPE", "GENERATION_EXPRESSION", "EXTRA"]
+    private static let constraintWords: Set<String> = ["primary", "key", "index", "unique", "fulltext", "spatial", "constraint", "foreign", "check"]
+
+    /// The lowercase name.
+    var name: String
+    let isTimestamp: Bool
+    let generation: Generation
+
+    var isStoredExpression: Bool { if case .expression(_, let isStored) = generation { isStored } else { false } }
+
+    init(timestampNamed name: String) { (self.name, isTimestamp, generation) = (name, true, .none) }
+
+    package init(row: [String?]) {
+        (name, isTimestamp) = ((row[0] ?? "").lowercased(), row[1] == "timestamp")
+        if row[2] == "ROW START" {
+            generation = .rowStart
+        } else if let text = row[2], text != "ROW END", let tokens = TokenBuffer(Array(text.utf8), mode: .standard) {
+            generation = .expression(Self.pieces(tokens, tokens.indices), isStored: row[3]?.contains("STORED") == true)
+        } else {
+            generation = .none
+        }
+    }
+
+    /// Returns nil if the element of a CREATE TABLE or an ALTER TABLE is no column.
+    init?(_ tokens: TokenBuffer, _ element: Range<Int>) {
+        let first = element.lowerBound
+        guard element.count > 1, tokens.elements[first].isName, !Self.constraintWords.contains(tokens.word(first)),
+            !tokens.hasWords("period", "for", at: first)
+        else { return nil }
+        // A type may be qualified, as in `mariadb_schema.timestamp`.
+        (name, isTimestamp) = (tokens.name(first).lowercased(), tokens.word(first + (tokens.isCharacter(first + 2, ".") ? 3 : 1)) == "timestamp")
+        guard let index = tokens.topLevelIndices(element).first(where: { tokens.word($0) == "as" }) else {
+            generation = .none
+            return
+        }
+        guard tokens.isCharacter(index + 1, "(") else {
+            generation = tokens.hasWords("row", "start", at: index + 1) ? .rowStart : .none
+            return
+        }
+        let end = tokens.indexAfterParentheses(index + 1, in: element)
+        let isStored = tokens.hasTopLevelWord(["stored", "persistent"], in: end..<element.upperBound)
+        generation = .expression(Self.pieces(tokens, index + 2..<max(index + 2, end - 1)), isStored: isStored)
+    }
+
+    private static func pieces(_ tokens: TokenBuffer, _ range: Range<Int>) -> [String] {
+        range.map { index in
+            let token = tokens.elements[index]
+            return token.isName ? tokens.name(index).lowercased() : String(Unicode.Scalar(token.kind == .punctuation ? token.punctuationByte : 0x27))
+        }
+    }
+}
+
+/// A change that ALTER TABLE makes to a table's columns.
+package enum ColumnChange: Hashable, Sendable {
+    /// The column is new, or replaces the one with that name.
+    case define(TableColumn, replacing: String?)
+    case rename(String, to: String)
+}

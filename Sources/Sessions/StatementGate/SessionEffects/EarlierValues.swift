@@ -1,0 +1,50 @@
+/// The values of earlier statements that a text reads. They exist only in the database connection that ran those statements.
+package struct EarlierValues: Equatable {
+    package struct Sequence: Hashable {
+        package let database: [UInt8]?
+        package let name: [UInt8]
+    }
+
+    package private(set) var readsRowCount: Bool = false
+    package private(set) var readsFoundRows: Bool = false
+    /// The sequences whose last value the text reads without having advanced them. It is nil if the text does not name them.
+    package private(set) var sequences: [Sequence]? = []
+
+    package init(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
+        guard !kind.sessionFacts.contains(.preparesStatement) || kind.statementCount > 1 else { return }
+        guard let tokens = TokenBuffer(sql, mode: mode), !kind.sessionFacts.contains(.executesPrepared),
+            !tokens.hasWords("execute", "immediate", at: 0)
+        else {
+            (readsRowCount, readsFoundRows) = (kind.sessionFacts.contains(.readsDiagnostics), kind.sessionFacts.contains(.readsDiagnostics))
+            if kind.sessionFacts.contains(.readsLastSequenceValue) { sequences = nil }
+            return
+        }
+        // A stored definition evaluates nothing now, unless it is CREATE TABLE … SELECT.
+        let isTable = (0..<5).contains { tokens.word($0) == "table" } && tokens.indices.contains { tokens.word($0) == "select" }
+        guard !kind.classes.contains(.tableDefinition) || isTable else { return }
+        readsRowCount = tokens.firstStatement.contains { tokens.word($0) == "row_count" }
+        readsFoundRows = tokens.firstStatement.contains { tokens.isCall($0, of: "found_rows") }
+        var known = Set<Sequence>()
+        for index in tokens.indices {
+            guard let (sequence, isAdvanced) = Self.sequenceUse(at: index, tokens), known.insert(sequence).inserted, !isAdvanced else { continue }
+            sequences?.append(sequence)
+        }
+    }
+
+    private static func sequenceUse(at index: Int, _ tokens: TokenBuffer) -> (Sequence, isAdvanced: Bool)? {
+        let word = tokens.name(index)
+        let start: Int
+        switch word {
+        case "nextval" where tokens.isCharacter(index + 1, "("), "lastval" where tokens.isCharacter(index + 1, "("): start = index + 2
+        case "next" where tokens.hasWords("value", "for", at: index + 1), "previous" where tokens.hasWords("value", "for", at: index + 1):
+            start = index + 3
+        // Oracle mode has `[database.]sequence.nextval` and `.currval`.
+        case "nextval", "currval":
+            guard index >= 2, tokens.isCharacter(index - 1, ".") else { return nil }
+            let database = index >= 4 && tokens.isCharacter(index - 3, ".") ? tokens.elements[index - 4].content : nil
+            return (Sequence(database: database, name: tokens.elements[index - 2].content), word == "nextval")
+        default: return nil
+        }
+        return tokens.tableName(at: start).map { (Sequence(database: $0.database, name: $0.table), word.hasPrefix("next")) }
+    }
+}
