@@ -1,6 +1,6 @@
 """Tests this build against the released commits, which it builds from the repository's history.
 
-It opens the data directories of each release, and rolls a cluster of the previous release forward under writes.
+It opens the data directories of each release, and rolls clusters forward under writes, with backups on where the release has them.
 """
 
 from __future__ import annotations
@@ -19,8 +19,10 @@ from pathlib import Path
 from Harness.checks import CheckError, exit_on_failure, require, wait
 from Harness.cluster import ROOT, Cluster, Node, cluster
 
-# Oldest first. The last one must run in one cluster with this build.
-RELEASES = ["92cd3bd", "0543cd3"]
+# Oldest first.
+RELEASES = ["92cd3bd", "0543cd3", "a461fd2"]
+# The releases that run in one cluster with this build, each with the newest protocol version that it speaks.
+PROTOCOLS = {"0543cd3": "1", "a461fd2": "2"}
 CACHE = Path(os.environ.get("XDG_CACHE_HOME", Path.home() / ".cache"), "ddbnode", "releases")
 SETTINGS = {"database": {"options": {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "32M"}}}
 SCHEMA = ["CREATE DATABASE shop", "CREATE TABLE shop.t (id INT PRIMARY KEY)", "CREATE USER clerk@localhost IDENTIFIED BY 'secret'"]
@@ -40,6 +42,12 @@ def release_binary(commit: str) -> str:
             binary.parent.mkdir(parents=True, exist_ok=True)
             Path(shutil.copy(f"{source}/.build/debug/ddbnode", binary.with_suffix(".new"))).rename(binary)
     return str(binary)
+
+
+def output(binary: str, *arguments: str) -> str:
+    result = subprocess.run([binary, *arguments], capture_output=True, text=True, timeout=300, stdin=subprocess.DEVNULL, check=False)
+    require(result.returncode == 0, f"{' '.join(arguments[:2])}: {(result.stdout + result.stderr).strip()[-400:]}")
+    return result.stdout
 
 
 class Writer(threading.Thread):
@@ -133,16 +141,38 @@ def meet_early_release(commit: str, new: str) -> None:
     print(f"{commit}: a node that meets it says so", flush=True)
 
 
+def restore_and_compare(nodes: Cluster, binary: str, repository: Path, acknowledged: set[int]) -> None:
+    """The old release's base backup and the archive that both releases wrote restore to every acknowledged row."""
+    master = nodes.master()
+    wait("the log is archived", lambda: (status := master.status())["backup.archived"] == status["applied"])
+    for node in nodes.nodes:
+        node.stop()
+    restored = Node(nodes.home, 4, binary, None, SETTINGS)
+    del restored.settings["id"]
+    nodes.nodes.append(restored)
+    output(binary, "restore", "--repository", str(repository), "--data", str(restored.data))
+    rows = {int(row[0]) for row in restored.start().wait_until_serving().run("SELECT id FROM shop.t")}
+    require(acknowledged <= rows, f"the restored cluster lacks {len(acknowledged - rows)} acknowledged rows")
+
+
 def roll_forward(commit: str, new: str) -> None:
     """The two releases replicate, forward writes, elect and give snapshots, in both directions."""
     old = release_binary(commit)
     with cluster({**SETTINGS, "cluster": {"secret": "the secret of these nodes"}}) as nodes:
+        repository = nodes.home / "repository"
+        if commit != "0543cd3":
+            nodes.settings["backup"] = {"repository": str(repository)}
         writer = found(nodes, old)
         first, second, third = nodes.nodes
+        if "backup" in nodes.settings:
+            wait("the old release has a base backup", lambda: "base backup of" in output(old, "backup", "list", "--repository", str(repository)))
 
         def settle() -> None:
             nodes.wait_until_well()
             writer.wait_for_writes()
+            for node in nodes.nodes:
+                sql = "BEGIN; INSERT INTO shop.a (id) VALUES (NULL); UPDATE shop.a SET v = id WHERE id = LAST_INSERT_ID(); COMMIT"
+                require(node.run_by_driver(f"{sql}; SELECT COUNT(*) FROM shop.a WHERE NOT v <=> id") == "0", f"node {node.number} lost an insert ID")
 
         def rebuild(node: Node) -> None:
             before = node.log.read_text().count("receiving a snapshot")
@@ -157,11 +187,12 @@ def roll_forward(commit: str, new: str) -> None:
             master.start().wait_until_serving()
             settle()
 
+        first.run("CREATE TABLE shop.a (id INT AUTO_INCREMENT PRIMARY KEY, v INT)")
         epoch = first.status()["epoch"]
         replace(second, new)
         settle()
         require(first.status()["epoch"] == epoch, "the upgrade of a slave deposed the master")
-        require(second.status()["protocol.cluster"] == "1", "the cluster's protocol version rose too early")
+        require(second.status()["protocol.cluster"] == PROTOCOLS[commit], "the cluster's protocol version rose too early")
         # Each of the two slaves gets its snapshot from the other one.
         rebuild(second)
         rebuild(third)
@@ -169,7 +200,7 @@ def roll_forward(commit: str, new: str) -> None:
         if nodes.master() is not second:
             nodes.master().run(".switchover 2")
         settle()
-        require(nodes.master() is second and second.status()["protocol.cluster"] == "1", "the new release does not lead the old one")
+        require(nodes.master() is second and second.status()["protocol.cluster"] == PROTOCOLS[commit], "the new release does not lead the old one")
         nodes.verify(new)
         replace(third, new)
         settle()
@@ -180,6 +211,8 @@ def roll_forward(commit: str, new: str) -> None:
         writer.finish()
         writer.require_nothing_lost()
         nodes.verify(new)
+        if "backup" in nodes.settings:
+            restore_and_compare(nodes, new, repository, set(writer.acknowledged))
         print(f"{commit}: rolled forward, with all {len(writer.acknowledged)} acknowledged rows", flush=True)
 
 
@@ -187,22 +220,23 @@ def record(commit: str) -> None:
     """Stores the release's flags, keys, status fields, metrics and state files as golden files."""
     binary, target = release_binary(commit), ROOT / "Tests/CompatibilityTests/Golden" / commit
 
-    def output(*arguments: str) -> str:
-        return subprocess.run([binary, *arguments], capture_output=True, text=True, check=True).stdout
+    def flags(*command: str) -> set[str]:
+        text = output(binary, *command, "--help")
+        own = {" ".join([*command, flag]) for flag in re.findall(r"--[a-z-]+", text.partition("SUBCOMMANDS:")[0])}
+        return own.union(*(flags(*command, name) for name in re.findall(r"(?m)^  ([a-z-]+)(?: \(default\))?  ", text.partition("SUBCOMMANDS:")[2])))
 
     def store(name: str, lines: set[str]) -> None:
         target.mkdir(parents=True, exist_ok=True)
         (target / name).write_text("".join(f"{line}\n" for line in sorted(lines)))
 
-    commands = ["", "check-config", "console", "verify"]
-    store("flags.txt", {f"{name} {flag}".strip() for name in commands for flag in re.findall(r"--[a-z-]+", output(*name.split(), "--help"))})
+    store("flags.txt", flags())
     with cluster(SETTINGS) as nodes:
         found(nodes, binary).finish()
         nodes.master().run(".switchover 2")
         nodes.master().run("INSERT INTO shop.t VALUES (-1)")
         nodes.wait_until_well()
         master, slave = nodes.nodes[1], nodes.nodes[2]
-        store("keys.txt", {line.split()[0] for line in output("check-config", str(slave.data.with_suffix(".json"))).splitlines()[2:]})
+        store("keys.txt", {line.split()[0] for line in output(binary, "check-config", str(slave.data.with_suffix(".json"))).splitlines()[2:]})
         store("commands.txt", {row[0].split()[0] for row in slave.run(".help") if row[0].startswith(".")})
         for role, node in (("master", master), ("slave", slave)):
             store(f"status-{role}.txt", {name for name in node.status() if not re.fullmatch(r"slave\.\d+|binlog\..*", name)})
@@ -223,7 +257,8 @@ def main() -> None:
     if arguments.record:
         record(arguments.record)
         return
-    roll_forward(RELEASES[-1], new)
+    for commit in reversed(PROTOCOLS):
+        roll_forward(commit, new)
     for commit in reversed(RELEASES):
         stop_all(commit, new)
     meet_early_release(RELEASES[0], new)

@@ -2,18 +2,20 @@ import ClusterHarness
 import Testing
 
 extension WholeClusters {
-    /// The interfaces of 0543cd3, as its golden files list them.
+    /// The interfaces of all releases, as their golden files list them.
     @Suite struct ReleasedInterfaces {
         private func golden(_ name: String) throws -> [String] {
             let tests = #filePath.split(separator: "/").dropLast(2).map { "/\($0)" }.joined()
-            return try #require(Files.text("\(tests)/CompatibilityTests/Golden/0543cd3/\(name)")).split(separator: "\n").map(String.init)
+            let texts = try ["0543cd3", "a461fd2"].map { try #require(Files.text("\(tests)/CompatibilityTests/Golden/\($0)/\(name)")) }
+            return Set(texts.joined().split(separator: "\n").map(String.init)).sorted()
         }
 
         @Test func `every flag is offered`() throws {
-            for line in try golden("flags.txt") {
-                let words = line.split(separator: " ")
-                let help = Processes.shell("\(NodeProcess.binary) \(words.dropLast().joined()) --help").output
-                #expect(help.matches(of: /--[a-z-]+/).contains { $0.0 == words.last }, "\(line)")
+            let lines = try golden("flags.txt").map { $0.split(separator: " ") }
+            for (command, flags) in Dictionary(grouping: lines, by: { $0.dropLast().joined(separator: " ") }) {
+                let help = Processes.shell("\(NodeProcess.binary) \(command) --help").output
+                #expect(command.isEmpty || help.contains("USAGE: ddbnode \(command)"), "\(command)")
+                #expect(Set(flags.compactMap(\.last)).subtracting(help.matches(of: /--[a-z-]+/).map(\.0)) == [], "\(command)")
             }
         }
 

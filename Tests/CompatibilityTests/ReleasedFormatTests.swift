@@ -15,17 +15,18 @@ import Testing
 
 @testable import SessionRuntime
 
-/// The wire and disk formats of 0543cd3. `ReleasedInterfaces` in the cluster tier checks what needs a running node.
+/// The wire and disk formats of each release. `ReleasedInterfaces` in the cluster tier checks what needs a running node.
 @Suite struct ReleasedFormatTests {
-    private static let golden = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "Golden/0543cd3")
+    private static let golden = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "Golden")
 
-    private func lines(_ name: String) throws -> [[String]] {
-        let text = try String(contentsOf: Self.golden.appending(path: name), encoding: .utf8)
+    /// Returns the lines of all releases.
+    private func lines(_ name: String, of releases: [String] = ["0543cd3", "a461fd2"]) throws -> [[String]] {
+        let text = try releases.map { try String(contentsOf: Self.golden.appending(path: "\($0)/\(name)"), encoding: .utf8) }.joined()
         return text.split(separator: "\n").map { $0.split(separator: " ").map(String.init) }
     }
 
-    private func bytes(_ name: String) throws -> [String: [UInt8]] {
-        Dictionary(uniqueKeysWithValues: try lines(name).map { ($0[0], $0[1].matches(of: /../).compactMap { UInt8($0.0, radix: 16) }) })
+    private func bytes(_ name: String, of releases: [String] = ["0543cd3", "a461fd2"]) throws -> [String: [UInt8]] {
+        Dictionary(uniqueKeysWithValues: try lines(name, of: releases).map { ($0[0], $0[1].matches(of: /../).compactMap { UInt8($0.0, radix: 16) }) })
     }
 
     private func frames() throws -> [String: Frame] {
@@ -35,7 +36,10 @@ import Testing
         let node = NodeStatus(id: two, role: .slave, address: "h:7002", state: .streaming, received: late, applied: early, lagMs: 6, lastSeenMs: nil)
         let challenge = Frame.Challenge(
             cluster: "ddb", master: one, epoch: Epoch(rawValue: 2), secured: true, nonce: nonce + String(repeating: "a", count: 32).utf8)
+        var profile = NodeProfile(layout: ["innodb_page_size": "16384"], problem: "A disk is low.", clusterVersion: ProtocolVersion(2))
+        profile.version = ProtocolVersion(2)
         return [
+            "profile": .profile(profile),
             "challenge": .challenge(challenge),
             "hello": .hello(.init(cluster: "ddb", uuid: String(repeating: "b", count: 32), id: 2, address: "h:7002", nonce: nonce, proof: proof)),
             "welcome": .welcome(.init(id: two, proof: proof)), "refused": .refused(LinkRefusal(.notMaster, "no", master: "h:7001")),
@@ -104,16 +108,24 @@ import Testing
         }
     }
 
+    @Test func `the session report of a461fd2 is read and written as it was released`() throws {
+        let part = try #require(try bytes("forwarded-replies.txt", of: ["a461fd2"])["sessionState"])
+        guard case .sessionState(let report)? = part.withUnsafeBytes({ ForwardedReply($0) }) else { throw CancellationError() }
+        #expect(report.forwardingBytes == Array(part.dropFirst()))
+    }
+
     @Test func `every configuration key exists`() throws {
         #expect(Set(try lines("keys.txt").map { $0[0] }).subtracting(SettingKey.all.map(\.path)) == [])
     }
 
-    @Test @LoopActor func `a slave's state, members and journal open whole`() throws {
+    @Test(arguments: [("0543cd3", "0-258-8", "0-258-9"), ("a461fd2", "0-258-7", "0-258-8")])
+    @LoopActor func `a slave's state, members and journal open whole`(release: String, start: String, end: String) throws {
+        let data = Self.golden.appending(path: "\(release)/data")
         let copy = FileManager.default.temporaryDirectory.appending(path: "ddbnode-golden-\(UUID())")
-        try FileManager.default.copyItem(at: Self.golden.appending(path: "data"), to: copy)
+        try FileManager.default.copyItem(at: data, to: copy)
         defer { try? FileManager.default.removeItem(at: copy) }
         func stored(_ name: String) throws -> String {
-            String(try String(contentsOf: Self.golden.appending(path: "data/\(name)"), encoding: .utf8).drop { $0 != "\n" }.dropFirst())
+            String(try String(contentsOf: data.appending(path: name), encoding: .utf8).drop { $0 != "\n" }.dropFirst())
         }
         let state = try #require(try NodeDirectory.readStoredState(in: copy.path)).0
         #expect(state.text == (try stored("node.state")))
@@ -122,7 +134,7 @@ import Testing
         #expect(members.text == (try stored("members")))
         #expect(members.configuration.voters.count == 3)
         let (_, index) = try JournalFiles.open(directory: copy.path + "/journal", segmentBytes: 1 << 20, isMarked: true)
-        #expect(index.startsAfter == Position(GTID("0-258-8")))
-        #expect(index.lastPosition == Position(GTID("0-258-9")))
+        #expect(index.startsAfter == Position(GTID(start)))
+        #expect(index.lastPosition == Position(GTID(end)))
     }
 }

@@ -11,8 +11,8 @@ import Testing
         var session = SimulatedSession(.slave, isDriver: true)
         var machine = ReplayMachine()
 
-        init(_ statements: [String]) {
-            session.node.replaysTransactions = true
+        init(_ statements: [String], hiddenWrites: TransactionWrites = []) {
+            (session.node.replaysTransactions, session.reportsDetails, session.hiddenWrites) = (true, true, hiddenWrites)
             for (index, sql) in statements.enumerated() {
                 begin(sql)
                 session.send(sql)
@@ -84,6 +84,69 @@ import Testing
         for sql in ["CALL p()", "BEGIN", "SET @a = 1", "SET time_zone = '+01:00'", "USE e", "DO '\(String(repeating: "x", count: 1 << 20))'"] {
             #expect(!Recorder(Self.transaction + [sql, "DO 1"]).machine.isRecording, "\(sql.prefix(30))")
         }
+    }
+
+    @Test func `the server's report decides whether a query has written`() {
+        let query = ["BEGIN", "SELECT * FROM view"]
+        var (reader, writer) = (Recorder(query), Recorder(query, hiddenWrites: .transactional))
+        #expect(reader.lose("COMMIT") == ["rewind", "BEGIN"])
+        #expect(writer.lose("COMMIT") == ["send", "finish"])
+        #expect(!Recorder(query, hiddenWrites: .nonTransactional).machine.isRecording)
+    }
+
+    @Test(arguments: [false, true]) func `only a statement that the server has reported on is replayed without a check`(isReported: Bool) {
+        var recorder = Recorder(Self.transaction, hiddenWrites: isReported ? [] : .unreported)
+        recorder.session.node.masterGeneration += 1
+        guard case .replay(let entry)? = recorder.machine.masterChanged(isTransactionLost: true, recorder.session.node).last else {
+            Issue.record("no replay began")
+            return
+        }
+        #expect(entry.isConfirmed == isReported)
+    }
+
+    @Test(arguments: ["", "READ ONLY, ", "READ WRITE, "]) func `a consistent snapshot is never replayed`(mode: String) {
+        #expect(!Recorder(["START TRANSACTION \(mode)WITH CONSISTENT SNAPSHOT", "SELECT 1"]).machine.isRecording)
+    }
+
+    @Test func `a snapshot moves from a slave to the master only if nothing has committed since`() {
+        for hasCommitted in [false, true] {
+            var session = SimulatedSession(.slave, isDriver: true)
+            session.masterPosition = hasCommitted ? Position(GTID("0-1-5")) : .start
+            for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT"] { session.send(sql) }
+            #expect(session.send("UPDATE t SET v = 1").first?.error?.code == (hasCommitted ? .database(1213) : nil))
+            #expect(session.runs.count == (hasCommitted ? 2 : 3))
+        }
+    }
+
+    @Test func `counts are refused once their connection is gone, until a new statement replaces them`() {
+        var session = SimulatedSession(.slave, isDriver: true)
+        for sql in ["SELECT * FROM t FOR UPDATE", "UPDATE t SET v = 1"] { session.send(sql) }
+        #expect(session.send("SHOW WARNINGS").first?.error == nil)
+        session.loseMaster()
+        for sql in ["SELECT ROW_COUNT()", "INSERT INTO t VALUES (FOUND_ROWS())"] { #expect(session.send(sql).first?.error == .diagnosticsLost) }
+        #expect(session.send("SHOW WARNINGS").first?.error == nil)
+        session.send("UPDATE t SET v = 2")
+        #expect(session.send("SELECT FOUND_ROWS()").first?.error == .diagnosticsLost)
+        #expect(session.send("SELECT ROW_COUNT()").first?.error == nil)
+        #expect(session.send("SELECT FOUND_ROWS()").first?.error == nil)
+    }
+
+    @Test func `the status flags show a lost transaction until it is rolled back`() {
+        var session = SimulatedSession(.slave, isDriver: true)
+        for sql in Self.transaction { session.send(sql) }
+        session.loseMaster()
+        for sql in ["SELECT 1", "SELECT 2", "ROLLBACK"] {
+            #expect(session.machine.state.statusFlags(reported: nil, mode: .standard).contains(.inTransaction), "before \(sql)")
+            session.send(sql)
+        }
+        #expect(!session.machine.state.statusFlags(reported: nil, mode: .standard).contains(.inTransaction))
+    }
+
+    @Test func `a session that loses user variables with its transaction is not told to retry`() {
+        var session = SimulatedSession(.slave, isDriver: true)
+        for sql in ["SET @a = 1"] + Self.transaction { session.send(sql) }
+        session.loseMaster()
+        #expect(session.send("COMMIT").first?.error?.isRolledBack == false)
     }
 
     @Test func `a connection that is lost without a change of master is reported`() {

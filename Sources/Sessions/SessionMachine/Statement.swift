@@ -39,6 +39,16 @@ package final class Statement: Sendable {
         return !kind.sessionFacts.contains(.readsDiagnostics) || !readsOnlyWarnings
     }
 
+    /// Whether the statement changes nothing but the session's database and settings, so that it may run again on another connection.
+    package var changesOnlySession: Bool {
+        let kind = classification
+        let facts: SessionFacts = [.setsSessionVariable, .setsCharset, .setsSQLMode, .setsReadWriteMode]
+        let classes: StatementClasses = [StatementClasses(.session), StatementClasses(.transaction)]
+        guard kind.statementCount == 1, kind.classes.isSubset(of: classes), kind.sessionFacts.isSubset(of: facts) else { return false }
+        // A subquery could reach a function through a view.
+        return (kind.changesSettings || onlyChangesDatabase) && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
+    }
+
     /// Whether the statement is a single USE.
     package var onlyChangesDatabase: Bool { classification.database != nil && classification.statementCount == 1 }
 

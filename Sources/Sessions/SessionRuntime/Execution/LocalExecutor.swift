@@ -162,7 +162,7 @@ final class LocalExecutor: StatementExecutor {
         connection.releaseUnusedConnection()
         // As in MariaDB, a session whose current database was dropped has no current database.
         if error.number == Self.unknownDatabaseErrorNumber { scope.localState.database = nil }
-        statement.refuse(error.replyBeforeStatement)
+        if error.lostConnection { statement.refuseOrWait(error.replyBeforeStatement, environment) } else { statement.refuse(error.replyBeforeStatement) }
         return false
     }
 
@@ -173,7 +173,8 @@ final class LocalExecutor: StatementExecutor {
                 if let setting, !error.lostConnection { scope.localState.dropRejectedSetting(setting) }
                 connection.discardUnusedConnection()
                 let reply = error.replyBeforeStatement
-                return statement.refuse(error.lostConnection ? reply : reply.addingContext("a setting of this session's; this was not run"))
+                guard !error.lostConnection else { return statement.refuseOrWait(reply, environment) }
+                return statement.refuse(reply.addingContext("a setting of this session's; this was not run"))
             }
             if let next = remaining.first { return lease.query(next) { proceed(after: next, $0, remaining: remaining.dropFirst()) } }
             // A replayed setting that refers to a server variable may now give a different lexical mode.
@@ -215,6 +216,13 @@ final class LocalExecutor: StatementExecutor {
 
     func giveUpConnection() {
         if connection.diagnosticsConnection != nil { return connection.releaseDiagnosticsConnection() }
+        scope.state.suspendConnection()
+        connection.suspendPinnedConnection()
+    }
+
+    /// Gives up a pinned connection that broke during a statement. The next connection receives its settings.
+    func giveUpLeasedConnection() {
+        connection.endLease()
         scope.state.suspendConnection()
         connection.suspendPinnedConnection()
     }

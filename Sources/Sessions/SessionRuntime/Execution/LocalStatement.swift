@@ -36,6 +36,11 @@ struct LocalStatement {
         onOutcome(.failed(error.code))
     }
 
+    /// Like `refuse`, for a statement that has had no effect. If the database is going away, the session waits for the next one instead.
+    func refuseOrWait(_ error: ReplyError, _ environment: SessionEnvironment) {
+        if mayBeRerouted, environment.isLosingDatabase { onOutcome(.rejected(error)) } else { refuse(error) }
+    }
+
     /// Returns a copy that runs `first` before it reports its outcome.
     func withCompletionStep(by first: @escaping () -> Void) -> LocalStatement {
         LocalStatement(statement, replies: replies) { [onOutcome] in

@@ -74,7 +74,7 @@ final class SessionConnection {
             (isAnswered, self.poolTicket) = (true, nil)
             switch result {
             case .success(let connection): next(beginLease(on: connection))
-            case .failure(let error): statement.refuse(error.reply)
+            case .failure(let error): statement.refuseOrWait(error.reply, environment)
             }
         }
         if !isAnswered { self.poolTicket = ticket }

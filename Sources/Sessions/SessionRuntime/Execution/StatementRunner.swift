@@ -389,6 +389,12 @@ struct StatementRunner {
 
     private func connectionLost(_ statement: LocalStatement, _ error: DatabaseError, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let pins = scope.localPins
+        if statement.mayBeRerouted, environment.isLosingDatabase, !stream.hasSentToClient, hasNoEffect(statement.statement),
+            pins.isEmpty || scope.state.canSuspend(executor.connectionFacts)
+        {
+            if pins.isEmpty { connections.discardUnusedConnection() } else { executor.giveUpLeasedConnection() }
+            return statement.onOutcome(.rejected(.localConnectionLost(error, hadState: false)))
+        }
         connections.discardWithSessionState(lease.connection)
         if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
             var again = statement
@@ -401,6 +407,12 @@ struct StatementRunner {
         stream.sendError(
             statement.classification.isKill ? error.reply : .localConnectionLost(error, hadState: !pins.isEmpty, isRolledBack: isRolledBack))
         statement.onOutcome(.failed(.node(.connectionLost)))
+    }
+
+    /// A query can write only through a view that calls a function.
+    private func hasNoEffect(_ statement: Statement) -> Bool {
+        if statement.form.isPreparation || statement.changesOnlySession { return true }
+        return statement.form.executesStatement && statement.classification.isPlainRead && !environment.sharedState.sessionViewFlag.mayExist
     }
 
     /// Whether the server refused a write because this node is a slave, or was one when the connection was set up.

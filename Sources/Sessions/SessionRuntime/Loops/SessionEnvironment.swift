@@ -109,6 +109,8 @@ package final class SessionEnvironment {
     var role: Role { conditions.role }
     var appliedPosition: AppliedPosition { sharedState.appliedPosition }
     var outcomes: OutcomeRegistry { sharedState.outcomes }
+    /// Whether the database is down, or may stop at any moment because this master is handing over.
+    var isLosingDatabase: Bool { conditions.delaysNewWrites || conditions.notReadyError != nil || !node.isDatabaseUp }
     /// A commit that waits for a quorum must not be killed, because the database would then complete it without the quorum.
     var commitsWaitForQuorum: Bool { appliedPosition.quorumLimit != nil }
 

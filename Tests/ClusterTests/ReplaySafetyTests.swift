@@ -1,0 +1,155 @@
+import ClusterHarness
+import Glibc
+import Synchronization
+import Testing
+
+extension WholeClusters {
+    /// After a change of master, a session stores what it would have stored on one server, or gets an error.
+    @Suite struct ReplaySafety {
+        private func session(_ node: NodeProcess, _ statements: String...) throws -> Driver {
+            let driver = try Driver(node, database: "d")
+            for sql in statements { try driver.run(sql) }
+            return driver
+        }
+
+        private func counters(_ name: String) -> String {
+            "CREATE TABLE \(name) (id INT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT) SELECT seq AS k, 0 AS n FROM seq_1_to_3"
+        }
+
+        @Test func `an insert ID reaches no other row, and hidden writes happen once`() throws {
+            let schema =
+                ["upserted", "replaced", "bumped", "viewed", "untouched"].map(counters) + [
+                    "CREATE TABLE orders (id INT AUTO_INCREMENT PRIMARY KEY)", "CREATE TABLE notes (id INT AUTO_INCREMENT PRIMARY KEY, v INT)",
+                    "CREATE TABLE outbox (id INT AUTO_INCREMENT PRIMARY KEY) AUTO_INCREMENT=900", "CREATE TABLE isam (i INT) ENGINE=MyISAM",
+                    "CREATE TABLE guarded (i INT PRIMARY KEY) SELECT 1 AS i",
+                    "CREATE TRIGGER announce AFTER INSERT ON orders FOR EACH ROW INSERT INTO outbox VALUES ()",
+                    "CREATE TRIGGER attempt BEFORE INSERT ON guarded FOR EACH ROW INSERT INTO isam VALUES (2)",
+                    "CREATE FUNCTION bump() RETURNS INT BEGIN INSERT INTO bumped (k) VALUES (3) ON DUPLICATE KEY UPDATE n = n + 1; RETURN 1; END",
+                    "CREATE FUNCTION spill() RETURNS INT BEGIN INSERT INTO isam VALUES (1); RETURN 1; END", "CREATE VIEW spilling AS SELECT spill()",
+                    "CREATE FUNCTION touch() RETURNS INT BEGIN UPDATE viewed SET n = n + 1; RETURN 1; END", "CREATE VIEW touching AS SELECT touch()",
+                ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let slave = cluster.slave(1)
+                let continuing = try [
+                    "INSERT INTO upserted (k, n) VALUES (1, 10), (2, 20), (3, 30) ON DUPLICATE KEY UPDATE n = n + VALUES(n)",
+                    "INSERT INTO orders VALUES (2)", "INSERT INTO notes (v) VALUES (bump())", "SELECT * FROM touching",
+                ].map { try session(slave, "BEGIN", $0) }
+                let (spilled, failed) = (try session(slave, "BEGIN", "SELECT * FROM spilling"), try session(slave, "BEGIN"))
+                try failed.refused(1062, "INSERT INTO guarded VALUES (1)")
+                try cluster.waitForSlaves()
+                try cluster.replaceMaster()
+                for driver in continuing { try driver.run("COMMIT") }
+                for driver in [spilled, failed] { try driver.refused(1213, "COMMIT") }
+                let checker = try session(cluster.waitForLeader())
+                #expect(try checker.run("SELECT n FROM upserted ORDER BY k") == ["10", "20", "30"])
+                #expect(try checker.run("SELECT id FROM outbox") == ["900"])
+                #expect(try checker.run("SELECT n FROM bumped ORDER BY k") == ["0", "0", "1"])
+                #expect(try checker.run("SELECT n FROM viewed") == ["1", "1", "1"])
+                #expect(try checker.run("SELECT i FROM isam ORDER BY i") == ["1", "2"])
+            }
+        }
+
+        @Test(arguments: ["kill", "switchover"]) func `session values survive exactly, or their use fails`(change: String) throws {
+            let schema = [
+                counters("t"), "CREATE SEQUENCE s START 100", "CREATE TABLE drawn (id INT DEFAULT NEXTVAL(s))", "CREATE TABLE child (parent INT)",
+                "CREATE TRIGGER link BEFORE INSERT ON child FOR EACH ROW SET NEW.parent = LASTVAL(s)",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let nodes = change == "kill" ? Array(cluster.slaves) : cluster.nodes
+                var checks: [() throws -> Void] = []
+                for (index, node) in nodes.enumerated() {
+                    let inserter = try session(node, "INSERT INTO t (n) VALUES (0)")
+                    let generated = inserter.insertID
+                    for sql in ["INSERT INTO t (id) VALUES (\(-1 - index))", "INSERT INTO t (k) VALUES (2) ON DUPLICATE KEY UPDATE n = n + 1"] {
+                        try inserter.run(sql)
+                    }
+                    let (drawer, hidden) = (try session(node, "INSERT INTO drawn VALUES ()"), try session(node, "DO NEXTVAL(s)"))
+                    let counter = try session(node, "SELECT SQL_CALC_FOUND_ROWS k FROM t LIMIT 1 FOR UPDATE", "UPDATE t SET n = n + 1")
+                    let dump = try session(node, "SET time_zone = '+05:00'", "START TRANSACTION READ WRITE, WITH CONSISTENT SNAPSHOT")
+                    checks.append {
+                        #expect(try inserter.run("SELECT LAST_INSERT_ID()") == ["\(generated)"])
+                        try drawer.refused(1105, "SELECT LASTVAL(s)")
+                        #expect(try drawer.run("SELECT NEXTVAL(s)") == drawer.run("SELECT LASTVAL(s)"))
+                        try hidden.refused(1927, "INSERT INTO child VALUES ()")
+                        for sql in ["SELECT ROW_COUNT()", "SELECT FOUND_ROWS()"] { try counter.refused(1105, sql) }
+                        try dump.ping()
+                        #expect(dump.isInTransaction)
+                        try dump.refused(1213, "SELECT * FROM t")
+                        try dump.run("ROLLBACK")
+                        #expect(try dump.run("SELECT @@time_zone") == ["+05:00"] && !dump.isInTransaction)
+                    }
+                }
+                if change == "kill" { try cluster.replaceMaster() } else { try cluster.switchOver(to: cluster.slave(1)) }
+                for check in checks { try check() }
+            }
+        }
+
+        @Test func `user variables keep their values and types through switchovers`() throws {
+            let schema = [
+                "CREATE PROCEDURE p(OUT x INT) SET x = 7, @inside = 'set by p'", "CREATE TABLE t (i INT)",
+                "CREATE TRIGGER counted AFTER INSERT ON t FOR EACH ROW SET @count = IFNULL(@count, 0) + 1",
+            ]
+            let values = [
+                "-5", "18446744073709551615", "1/3", "CAST(5 AS DECIMAL)", "1e0/3", "_latin1 x'e4' COLLATE latin1_bin", "x'00ff'", "''", "NULL",
+                "CAST(NULL AS SIGNED)", "REPEAT('ü', 5000)", "UUID()",
+            ]
+            let names = values.indices.map { "@v\($0)" } + ["@`odd name`", "@out", "@inside", "@count"]
+            let queries = [
+                "SELECT " + names.map { "MD5(\($0)), COLLATION(\($0)) = 'latin1_bin'" }.joined(separator: ", "),
+                "SELECT VARIABLE_NAME, VARIABLE_TYPE FROM information_schema.USER_VARIABLES ORDER BY 1",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let assignments = "SET " + zip(names, values).map { "\($0) = \($1)" }.joined(separator: ", ")
+                let drivers = try cluster.nodes.map {
+                    try session($0, "SET NAMES utf8mb4", "INSERT INTO t VALUES (1)", assignments, "SELECT @`odd name` := 1", "CALL p(@out)")
+                }
+                let before = try drivers.map { try queries.map($0.run) }
+                for target in [cluster.slave(1), cluster.slave(2)] {
+                    try cluster.switchOver(to: target)
+                    #expect(try drivers.map { try queries.map($0.run) } == before)
+                }
+                for driver in drivers {
+                    try driver.run("INSERT INTO t VALUES (2)")
+                    #expect(try driver.run("SELECT @count") == ["2"])
+                }
+            }
+        }
+
+        @Test func `new sessions set their variables and read through switchovers`() throws {
+            try Cluster.runWithSchema([counters("t")]) { cluster in
+                let isOver = Atomic(false)
+                nonisolated(unsafe) let nodes = cluster.nodes
+                let clients = Background {
+                    for round in 0..<100_000 where !isOver.load(ordering: .relaxed) {
+                        let driver = try Driver(nodes[round % 3], database: "d")
+                        for sql in ["SET SESSION tx_isolation = 'READ-COMMITTED'", "SET NAMES utf8mb4", "SELECT * FROM t"] { try driver.run(sql) }
+                    }
+                }
+                defer { isOver.store(true, ordering: .relaxed) }
+                for index in 1...4 { try cluster.switchOver(to: nodes[index % 3]) }
+                isOver.store(true, ordering: .relaxed)
+                try clients.value()
+            }
+        }
+
+        @Test func `recording changes neither counts nor random numbers`() throws {
+            try Cluster.runWithSchema([counters("t"), "CREATE PROCEDURE counted() SELECT ROW_COUNT()"]) { cluster in
+                for node in [cluster.master, cluster.slave(1)] {
+                    let driver = try session(node, "BEGIN", "SELECT SQL_CALC_FOUND_ROWS seq FROM seq_1_to_7 LIMIT 1")
+                    let insert = "INSERT IGNORE INTO t (n) VALUES ('x'), (RAND())"
+                    for _ in 0..<2 { try driver.run(insert) }
+                    #expect(try driver.run("SELECT ROW_COUNT(), FOUND_ROWS(), @@warning_count") == ["2|7|1"])
+                    try driver.run(insert)
+                    #expect(try driver.run("CALL counted()") == ["2"])
+                    for sql in [insert, "GET DIAGNOSTICS @rows = ROW_COUNT, @conditions = NUMBER"] { try driver.run(sql) }
+                    #expect(try driver.run("SELECT @rows, @conditions") == ["2|1"])
+                    try driver.run("ROLLBACK")
+                }
+                let driver = try session(cluster.master, "BEGIN")
+                let tenths = try Dictionary(grouping: (0..<4000).map { _ in try driver.run("SELECT FLOOR(RAND() * 10)") }) { $0 }
+                // The bounds are six standard deviations from the mean.
+                #expect(tenths.count == 10 && tenths.values.allSatisfy { (286...514).contains($0.count) })
+            }
+        }
+    }
+}

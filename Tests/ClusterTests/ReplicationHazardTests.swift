@@ -1,0 +1,149 @@
+import ClusterHarness
+import Glibc
+import Testing
+
+extension WholeClusters {
+    /// Schemas and statements that MariaDB's own replication gets wrong.
+    @Suite struct ReplicationHazards {
+        @Test func `cascades into indexed virtual columns crash no slave, merged or not`() throws {
+            let schema = [
+                "CREATE TABLE parent (id INT PRIMARY KEY, k INT UNIQUE)", "CREATE TABLE audit (body LONGTEXT)",
+                """
+                CREATE TABLE child (id INT PRIMARY KEY, p INT, s TEXT, w INT AS (id + 1) VIRTUAL, KEY (w), FULLTEXT (s), \
+                FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE ON UPDATE CASCADE)
+                """,
+                "CREATE TRIGGER noted BEFORE DELETE ON parent FOR EACH ROW INSERT INTO audit VALUES (REPEAT('x', IF(OLD.k = 40, 700000, 1)))",
+            ]
+            let load = """
+                BEGIN NOT ATOMIC FOR i IN 1..40 DO INSERT INTO parent VALUES (i, i); INSERT INTO child (id, p, s) VALUES (i, i, 'some words'); \
+                CASE i % 4 WHEN 0 THEN DELETE FROM parent WHERE id = i; WHEN 1 THEN REPLACE INTO parent VALUES (-i, -i), (100 + i, i); \
+                WHEN 2 THEN INSERT INTO parent VALUES (-i, -i), (0, i) ON DUPLICATE KEY UPDATE id = 100 + i; \
+                ELSE UPDATE parent SET id = 100 + i WHERE id = i; END CASE; END FOR; END
+                """
+            try Cluster.runWithSchema(schema) { cluster in
+                let (merging, logging) = (cluster.slave(1), cluster.slave(2))
+                try waitUntil("a slave omits its binlog") { try merging.status("binlog.complete") == "no" }
+                try Driver(logging).run("SELECT @@gtid_binlog_pos")
+                let servers = cluster.slaves.map(\.databasePID)
+                merging.signalDatabase(SIGSTOP)
+                try Driver(cluster.master, database: "d").run(load)
+                merging.signalDatabase(SIGCONT)
+                try cluster.requireSameEverywhere()
+                #expect(cluster.slaves.map(\.databasePID) == servers)
+            }
+        }
+
+        @Test func `a table is refused only if a slave would store other values, and doctor names an existing one`() throws {
+            let columns = "id INT PRIMARY KEY, n INT, ts TIMESTAMP NULL, ts2 TIMESTAMP NULL, dt DATETIME"
+            let safe = [
+                "DATE AS (DATE(dt)) STORED", "DATE AS (DATE(ts)) VIRTUAL", "BIGINT AS (UNIX_TIMESTAMP(ts) DIV 60) STORED",
+                "INT AS (IF(ts IS NULL, 1, NULL)) PERSISTENT", "BOOL AS (ts <= ts2) STORED", "TIMESTAMP AS (COALESCE(ts2, ts)) STORED",
+            ]
+            let unsafe = [
+                "DATE AS (DATE(ts)) STORED", "DATETIME AS (`TS`) PERSISTENT", "BIGINT AS (UNIX_TIMESTAMP(dt)) STORED", "TIMESTAMP AS (dt) STORED",
+                "BOOL AS (ts < dt) STORED", "INT AS (TIMESTAMPDIFF(HOUR, ts, ts2)) STORED", "BOOL AS (ts + INTERVAL 1 DAY < ts2) STORED",
+            ]
+            let versioning = "rs BIGINT UNSIGNED AS ROW START, re BIGINT UNSIGNED AS ROW END, PERIOD FOR SYSTEM_TIME (rs, re)"
+            try Cluster.runWithSchema(["CREATE TABLE t (\(columns), url TEXT UNIQUE)"]) { cluster in
+                let driver = try Driver(cluster.master, database: "d")
+                for (index, column) in safe.enumerated() {
+                    try driver.run("CREATE TABLE safe\(index) (\(columns), g \(column))")
+                    try driver.run("ALTER TABLE t ADD g\(index) \(column)")
+                }
+                for column in unsafe {
+                    for sql in ["CREATE TABLE u (\(columns), g \(column))", "ALTER TABLE t ADD g \(column)"] { try driver.refused(1235, sql) }
+                }
+                for sql in [
+                    "ALTER TABLE t MODIFY dt TIMESTAMP NULL", "ALTER TABLE t ADD g INT AS (DAY(g1)) STORED",
+                    "CREATE TABLE u (g DATE AS (DATE(ts)) STORED) SELECT * FROM safe0",
+                    "CREATE TABLE u (i INT, \(versioning)) WITH SYSTEM VERSIONING",
+                    "ALTER TABLE safe0 ADD \(versioning.replacing(", ", with: ", ADD ")), ADD SYSTEM VERSIONING",
+                ] {
+                    try driver.refused(1235, sql)
+                }
+                for sql in [
+                    "SET time_zone = '+13:00'", "INSERT INTO t (id, ts, dt) VALUES (1, '2026-03-02 01:00:00', '2026-03-02 01:00:00')",
+                    "SET time_zone = '-09:00'", "INSERT INTO t (id) VALUES (1) ON DUPLICATE KEY UPDATE n = 1",
+                ] {
+                    try driver.run(sql)
+                }
+                try cluster.waitForSlaves()
+                let stored = try cluster.nodes.map { try $0.root("SELECT g0, g2, g3, g4, g5 FROM d.t") }
+                #expect(Set(stored).count == 1)
+
+                for node in cluster.nodes {
+                    try node.root("SET sql_log_bin = 0; CREATE TABLE d.old (\(columns), g \(unsafe[0]))")
+                    try node.root("SET sql_log_bin = 0; CREATE TABLE d.older (i INT, \(versioning)) WITH SYSTEM VERSIONING")
+                }
+                for sql in ["ALTER TABLE old MODIFY n BIGINT, ADD h INT AS (n) STORED", "INSERT INTO old (id) VALUES (1)"] { try driver.run(sql) }
+                for name in ["old", "older"] { try driver.refused(1235, "CREATE TABLE u LIKE \(name)") }
+                let report = Processes.shell("\(NodeProcess.binary) doctor 127.0.0.1:\(cluster.master.port) --output \(cluster.master.data)/report")
+                    .output
+                #expect(report.matches(of: /The table (\S+) can differ/).map(\.1) == ["`d`.`old`", "`d`.`older`"], "\(report)")
+            }
+        }
+
+        @Test func `a new master repeats no value that a column default has drawn`() throws {
+            let schema = [
+                "CREATE SEQUENCE up NOCACHE", "CREATE SEQUENCE down INCREMENT -2 CACHE 2",
+                "CREATE TABLE t (id BIGINT PRIMARY KEY DEFAULT NEXTVAL(up), other INT DEFAULT NEXTVAL(down), v INT)",
+                "CREATE TABLE child (p BIGINT, FOREIGN KEY (p) REFERENCES t (id))", "INSERT INTO t (v) SELECT seq FROM seq_1_to_9",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                for count in [10, 11] {
+                    if count == 10 { try cluster.replaceMaster() } else { try cluster.switchOver(to: cluster.master) }
+                    let driver = try Driver(cluster.waitForLeader(), database: "d")
+                    try driver.run("INSERT INTO t (v) VALUES (0)")
+                    #expect(try driver.run("SELECT COUNT(DISTINCT other) FROM t") == ["\(count)"])
+                }
+            }
+        }
+
+        private static let keyless = ["CREATE TABLE t SELECT seq AS id, 0 AS v FROM seq_1_to_3000", "CREATE TABLE other (i INT PRIMARY KEY)"]
+
+        @Test func `XA and readers get no temporary index in their way`() throws {
+            try Cluster.runWithSchema(Self.keyless, ["replication": #"{"readerGraceMs": 300}"#]) { cluster in
+                let (driver, reader) = (try Driver(cluster.master, database: "d"), try Driver(cluster.slave(1), database: "d"))
+                for sql in ["XA START 'x'", "UPDATE t SET v = 1", "XA END 'x'", "XA PREPARE 'x'", "XA COMMIT 'x'"] { try driver.run(sql) }
+                try cluster.waitForSlaves()
+                for sql in ["START TRANSACTION READ ONLY", "SELECT SUM(v) FROM t"] { try reader.run(sql) }
+                try driver.run("UPDATE t SET v = 2")
+                try cluster.waitForSlaves()
+                #expect(try reader.run("SELECT SUM(v) FROM t") == ["3000"])
+                try reader.run("COMMIT")
+                try cluster.requireSameEverywhere()
+            }
+        }
+
+        @Test(arguments: ["commit", "ddl", "promotion"]) func `an index that a reader holds is dropped later, and stops nothing`(end: String) throws {
+            try Cluster.runWithSchema(Self.keyless + ["INSERT INTO other VALUES (1)"], ["replication": #"{"readerGraceMs": 0}"#]) { cluster in
+                let (slave, driver) = (cluster.slave(1), try Driver(cluster.master, database: "d"))
+                let (blocker, reader) = (try Driver(slave, database: "d"), try Driver(slave, database: "d"))
+                let hasIndex = { try slave.root("SHOW INDEX FROM d.t") != "" }
+                // This lock keeps the applier inside the transaction until the reader has begun.
+                for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL SERIALIZABLE", "START TRANSACTION READ ONLY", "SELECT * FROM other"] {
+                    try blocker.run(sql)
+                }
+                for sql in ["BEGIN", "UPDATE t SET v = 1", "UPDATE other SET i = 2", "COMMIT"] { try driver.run(sql) }
+                try waitUntil("the index exists", hasIndex)
+                for sql in [".consistency local", "START TRANSACTION READ ONLY", "SELECT SUM(v) FROM t"] { try reader.run(sql) }
+                try blocker.run("COMMIT")
+                for sql in ["INSERT INTO t VALUES (0, 0)", "ALTER TABLE other ADD j INT"] { try driver.run(sql) }
+                try cluster.waitForSlaves()
+                #expect(try hasIndex() && reader.run("SELECT SUM(v) FROM t") == ["0"])
+                switch end {
+                case "promotion":
+                    try cluster.switchOver(to: slave)
+                    #expect(try !hasIndex())
+                case "ddl":
+                    try driver.run("CREATE TABLE copy LIKE t")
+                    fallthrough
+                default:
+                    try reader.run("COMMIT")
+                    try waitUntil("the index is gone") { try !hasIndex() }
+                }
+                try cluster.requireSameEverywhere()
+            }
+        }
+    }
+}
