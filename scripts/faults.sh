@@ -6,6 +6,7 @@ source "$(dirname "$0")/common.sh"
 usage() {
     cat <<TEXT
 usage: scripts/faults.sh [--rounds N] [--seed S] [--short] [--keep DIR] [--only FAULT]... [--election-timeout-ms MS] [--loopback] [--no-failover]
+                         [--plain]
 
   --rounds N     how many faults, one after another (default 20)
   --seed S       chooses them; without it any, which is printed
@@ -16,6 +17,7 @@ usage: scripts/faults.sh [--rounds N] [--seed S] [--short] [--keep DIR] [--only 
                  what the nodes take for their failover.electionTimeoutMs (default 1000)
   --loopback     all nodes on 127.0.0.1: no partitions; as where this is not run as root
   --no-failover  don't wait for a new master before the old one comes back
+  --plain        run only the campaign's own clients, without generated schemas and workloads
 
 \$DDBNODE names a binary to test instead of building one, \$CAMPAIGN one of the campaign itself. What is done and checked: Docs/Internals/Testing.md.
 
@@ -31,17 +33,18 @@ build_campaign() {
     campaign=$(cd "$root" && swift build -c release --static-swift-stdlib --product campaign --show-bin-path)/campaign
 }
 
-arguments=("$@")
+arguments=() generated=(--generated "$root/Tests")
 while [ $# -gt 0 ]; do
     case $1 in
         -h | --help) usage; exit 0 ;;
-        --short | --loopback | --no-failover) shift ;;
-        --rounds | --seed | --keep | --only | --election-timeout-ms) [ -n "${2:-}" ] || wrong "$1 needs a value"; shift 2 ;;
+        --short | --loopback | --no-failover) arguments+=("$1"); shift ;;
+        --plain) generated=(); shift ;;
+        --rounds | --seed | --keep | --only | --election-timeout-ms) [ -n "${2:-}" ] || wrong "$1 needs a value"; arguments+=("$1" "$2"); shift 2 ;;
         *) wrong "what is $1?" ;;
     esac
 done
-packages+=(iproute2 libfaketime)
+packages+=(iproute2 libfaketime python3)
 install_packages >&2
 if [ -n "${DDBNODE:-}" ]; then ddbnode=$DDBNODE; else build_release >&2; ddbnode=$binary; fi
 if [ -n "${CAMPAIGN:-}" ]; then campaign=$CAMPAIGN; else build_campaign; fi
-exec "$campaign" --ddbnode "$ddbnode" "${arguments[@]}"
+exec "$campaign" --ddbnode "$ddbnode" "${generated[@]}" "${arguments[@]}"

@@ -13,6 +13,7 @@ final class Campaign {
     private let work: String
     private let cluster: Cluster
     private let load: Load
+    private let generatorDirectory: String?
     private let plan: NemesisPlan
     private let whyNot: [Cluster.Lack]
     private var summary = Summary()
@@ -21,6 +22,7 @@ final class Campaign {
 
     init(_ command: CampaignCommand, in work: String) throws(Failure) {
         self.work = work
+        generatorDirectory = command.generated
         let ddbnode = absolute(command.ddbnode)
         let failsOver = command.noFailover ? false : try Cluster.failsOver(ddbnode, in: work)
         summary.seed = command.seed ?? UInt64.random(in: 1...999_999)
@@ -43,11 +45,14 @@ final class Campaign {
         tellPlan()
         guard !plan.faults.isEmpty else { throw Failure("none of these faults can be made here") }
         try cluster.start()
+        var generated: GeneratedLoad?
+        if let generatorDirectory { generated = try GeneratedLoad(tests: generatorDirectory, seed: summary.seed, cluster: cluster) }
         load.start()
         defer { writeHistory() }
         let isWhole = try runRounds()
         guard load.stop() else { throw Failure("a client did not come to its end") }
         if isWhole {
+            if let violation = try generated?.finish() { load.history.withLock { $0.broke(violation) } }
             try cutOff()
             try checkTheEnd()
         }

@@ -1,0 +1,79 @@
+"""The command line of scripts/generated.sh."""
+
+import argparse
+import os
+import random
+import signal
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Iterator
+
+from Harness.checks import CheckError
+
+from . import admin, apply, kills, replay
+
+ORACLES: dict[str, Callable[[str, int], str]] = {"apply": apply.run, "replay": replay.run, "admin": admin.run}
+DEFAULT_SEEDS = {"apply": [1, 2], "replay": [1, 2], "admin": [1]}
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(
+        prog="scripts/generated.sh", description="Runs generated schemas and workloads on real clusters, and judges them by independent oracles.",
+        epilog="$DDBNODE names a binary to test instead of building one. The exit code is 0 if all is clean, 1 after a failure, and 2 for a wrong "
+               "command line. Docs/Internals/Testing.md describes the oracles.")
+    parser.add_argument("oracles", nargs="*", metavar="ORACLE", help=f"one of {', '.join(ORACLES)} (default: all)")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--seed", type=int, action="append", help="run this seed instead of the fixed ones; may be repeated")
+    mode.add_argument("--minutes", type=float, help="start fresh seeds for this long")
+    mode.add_argument("--kills", type=int, help="measure the share of plain transactions that are replayed through this many kills of the master")
+    parser.add_argument("--keep-going", action="store_true", help="continue after a failure")
+    arguments = parser.parse_args()
+    if unknown := set(arguments.oracles) - ORACLES.keys():
+        parser.error(f"there is no oracle {', '.join(sorted(unknown))}")
+    if any(value is not None and value <= 0 for value in (arguments.minutes, arguments.kills)):
+        parser.error("--minutes and --kills must be positive")
+    return arguments
+
+
+def plan(arguments: argparse.Namespace) -> Iterator[tuple[str, int]]:
+    oracles = arguments.oracles or list(ORACLES)
+    if arguments.minutes is None:
+        yield from ((name, seed) for name in oracles for seed in arguments.seed or DEFAULT_SEEDS[name])
+        return
+    # A seed changes little in the oracle admin, so the others get most of the time.
+    cycle = [name for name in oracles if name != "admin"] * 8 + [name for name in oracles if name == "admin"]
+    deadline, turn = time.monotonic() + 60 * arguments.minutes, 0
+    while time.monotonic() < deadline:
+        yield cycle[turn % len(cycle)], random.randrange(1000, 1_000_000)
+        turn += 1
+
+
+def attempt(title: str, command: str, test: Callable[[str, int], str], number: int) -> bool:
+    start = time.monotonic()
+    try:
+        result = test(os.environ["DDBNODE"], number)
+    except (CheckError, OSError, subprocess.TimeoutExpired) as error:
+        print(f"FAILED {title}: {error}\nThis command repeats it: scripts/generated.sh {command}", flush=True)
+        return False
+    print(f"ok {title} ({time.monotonic() - start:.0f} s): {result}", flush=True)
+    return True
+
+
+def main() -> int:
+    arguments = parse_arguments()
+    # An exception unwinds the blocks that stop the servers.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    if arguments.kills:
+        return int(not attempt(f"{arguments.kills} kills", f"--kills {arguments.kills}", kills.run, arguments.kills))
+    failed = []
+    for name, seed in plan(arguments):
+        if not attempt(f"{name}, seed {seed}", f"{name} --seed {seed}", ORACLES[name], seed):
+            failed.append(f"{name} --seed {seed}")
+            if not arguments.keep_going:
+                break
+    print(f"failed: {', '.join(failed)}" if failed else "All seeds are clean.")
+    return int(bool(failed))
+
+
+sys.exit(main())

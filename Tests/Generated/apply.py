@@ -1,0 +1,156 @@
+"""The oracle `apply`: each slave must hold what the master holds, also when it merges a backlog. A stock replica is the control."""
+
+import contextlib
+import re
+import signal
+from collections import Counter
+from collections.abc import Iterator
+from pathlib import Path
+from random import Random
+
+from Harness.checks import CheckError, require, wait
+from Harness.cluster import Node
+
+from .client import CONNECTION_LOST, Client
+from .contents import contents_at, differences
+from .control import StockReplica
+from .reduction import Turn, reduce
+from .schema import Profile, SchemaGenerator
+from .testbed import NOT_REPEATABLE, PATIENCE_SECONDS, SYNTAX_ERROR, Testbed, connect, create, database_socket, plain_server, testbed, write_mark
+from .workload import Channel, WorkloadGenerator
+
+ROUNDS, BLOCKS, SESSIONS = 6, 250, 3
+HISTORY_LINES_MAX = 25
+
+
+@contextlib.contextmanager
+def suspended(node: Node) -> Iterator[None]:
+    """The node receives what is written within the block as one backlog."""
+    assert node.process is not None
+    node.process.send_signal(signal.SIGSTOP)
+    try:
+        yield
+    finally:
+        node.process.send_signal(signal.SIGCONT)
+
+
+def commits(socket: Path) -> int:
+    """The server counts a commit for each transaction that its replica thread applies."""
+    with Client(socket) as client:
+        return int(client.value("SELECT variable_value FROM information_schema.global_status WHERE variable_name = 'COM_COMMIT'"))
+
+
+def logged_commits(socket: Path) -> int:
+    """The number of transactions in the master's binlog that a replica counts as a commit."""
+    with Client(socket) as client:
+        return sum(event[2] == "Xid" for file, *_ in client.rows("SHOW BINARY LOGS") for event in client.rows(f"SHOW BINLOG EVENTS IN '{file}'"))
+
+
+class Round:
+    """One schema and one workload, in a database of their own."""
+
+    def __init__(self, bed: Testbed, control: StockReplica, seed: int, number: int) -> None:
+        self.bed, self.control, self.database = bed, control, f"apply{number}"
+        self.dice = Random(f"apply {seed} {number}")
+        self.schema = SchemaGenerator(self.dice, Profile()).generate()
+        self.master, self.delayed = bed.master(), bed.slaves()[number % 2]
+        self.history: list[str] = []
+        self.blocks: list[list[Turn]] = []
+        self.suspects: list[str] = []
+        self.counts: Counter[str] = Counter()
+
+    def run(self) -> None:
+        try:
+            self.create_schema()
+            with suspended(self.delayed):
+                self.run_workload()
+            self.bed.catch_up()
+            self.bed.require_no_rebuild()
+            self.compare()
+        except (CheckError, OSError) as error:
+            raise CheckError(f"{self.database}: {error}\n{self.explain()}") from error
+
+    def create_schema(self) -> None:
+        with connect(self.master) as client:
+            replies = create(client, self.database, self.schema.statements)
+        failed = {sql for sql, reply in zip(self.schema.statements, replies, strict=True) if reply.error}
+        self.counts["refused"] += sum(reply.error == NOT_REPEATABLE for reply in replies)
+        self.schema.tables = [table for table in self.schema.tables if table.definition not in failed]
+        self.schema.statements = [sql for sql in self.schema.statements if sql not in failed]
+
+    def run_workload(self) -> None:
+        """The sessions take turns block by block, so that a seed always gives the same binlog."""
+        generator = WorkloadGenerator(self.dice, self.schema, Profile())
+        with contextlib.ExitStack() as stack:
+            other, *clients = [stack.enter_context(connect(self.master, self.database)) for _ in range(1 + SESSIONS)]
+            for _ in range(BLOCKS if self.schema.tables else 0):
+                number = self.dice.randrange(SESSIONS)
+                self.blocks.append([])
+                for step in generator.block():
+                    reply = step.run(other if step.channel is Channel.OTHER else clients[number], self.database)
+                    self.history.append(f"session {number}: {step}" + (f"  -- error {reply.error}" if reply.error else ""))
+                    self.counts["failed" if reply.error else "succeeded"] += 1
+                    self.counts["refused"] += reply.error == NOT_REPEATABLE
+                    if reply.error != NOT_REPEATABLE:
+                        self.blocks[-1].append((number, step))
+                    if reply.error in (SYNTAX_ERROR, CONNECTION_LOST, 1927):
+                        self.bed.require_no_crash()
+                        raise CheckError(f"{step}: {reply}")
+
+    def compare(self) -> None:
+        expected = contents_at(database_socket(self.master), self.database)
+        for slave in self.bed.slaves():
+            def compare_slave(slave: Node = slave) -> dict[str, str]:
+                return differences(expected, contents_at(database_socket(slave), self.database))
+
+            # A slave may drop a temporary index some time after it has applied the transaction.
+            wait("the temporary index is dropped", lambda: "ddbnode_apply" not in str(compare_slave()), PATIENCE_SECONDS, 1)
+            found = compare_slave()
+            self.suspects = list(found)
+            role = "which had the backlog" if slave is self.delayed else "which had no backlog"
+            require(not found, f"node {slave.number}, {role}, differs from the master: " + "; ".join(found.values()))
+        if verdict := self.control_verdict():
+            self.counts["control"] += 1
+            print(f"  note on {self.database}: the slaves are right, but the stock replica is not: {verdict[:300]}", flush=True)
+            self.control.skip_to_end()
+
+    def control_verdict(self) -> str:
+        """How the stock replica differs from the master."""
+        with connect(self.master) as client:
+            return "; ".join(self.control.differences(self.database, write_mark(client)).values())
+
+    def explain(self) -> str:
+        try:
+            verdict = self.control_verdict()
+        except (CheckError, OSError) as error:
+            return f"The stock replica could not be compared: {error}\n{self.describe_history()}"
+        if not verdict:
+            return f"The stock replica applied the same transactions correctly.\n{self.describe_history()}"
+        reduced = reduce(self.bed.cluster.home, self.schema.statements, self.blocks)
+        return f"The stock replica is wrong too: {verdict[:300]}\n{reduced or self.describe_history()}"
+
+    def describe_history(self) -> str:
+        """The schema, and the last statements on the tables that differ."""
+        pattern = re.compile("|".join(rf"\b{name}(_view)?\b" for name in self.suspects))
+        lines = [line for line in self.history if pattern.search(line) or "time_zone" in line]
+        return "\n".join(["The schema:", *(f"  {sql};" for sql in self.schema.statements),
+                          f"The last of {len(lines)} statements:", *(f"  {line}" for line in lines[-HISTORY_LINES_MAX:])])
+
+
+def run(binary: str, seed: int) -> str:
+    counts: Counter[str] = Counter()
+    with testbed(binary) as bed, plain_server(bed.cluster.home) as server:
+        master, slaves = bed.master(), bed.slaves()
+        control = StockReplica(server, master.mysql_port, "app", database_socket(master))
+        for number in range(ROUNDS):
+            current = Round(bed, control, seed, number)
+            current.run()
+            counts += current.counts
+        transactions = logged_commits(database_socket(master))
+        applied = [commits(database_socket(slave)) for slave in slaves]
+        evidence = f"the slaves applied {transactions} transactions in {applied[0]} and {applied[1]} commits"
+        # Each slave had half of the transactions as a backlog, and DDL, XA and non-transactional tables interrupt the merging.
+        require(min(applied) > 0 and sum(applied) < 1.8 * transactions, f"merging was not shown to occur: {evidence}")
+        bed.cluster.wait_until_well()
+    return (f"{counts['succeeded']} statements succeeded and {counts['failed']} failed; the node refused {counts['refused']} as nondeterministic; "
+            f"{evidence}; the stock replica agreed in {ROUNDS - counts['control']} of {ROUNDS} rounds")

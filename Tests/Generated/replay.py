@@ -1,0 +1,136 @@
+"""The oracle `replay`: a session that suffers a change of master behaves as on one server, or gets an error that has no effect.
+
+Each generated script runs once for each of its statements, in a database of its own, and pauses before that statement. All these
+sessions then suffer the same change of master.
+"""
+
+import re
+from collections import Counter, defaultdict
+from concurrent.futures import Future, ThreadPoolExecutor, wait
+from pathlib import Path
+from random import Random
+
+from Harness.checks import CheckError, require
+from Harness.cluster import Node
+
+from .client import Client
+from .contents import differences, read_contents
+from .schema import Profile, SchemaGenerator
+from .testbed import Testbed, connect, database_socket, plain_server, roll_back_prepared, testbed
+from .trial import Script, Trial
+from .workload import WorkloadGenerator
+
+SCRIPTS, STEPS_MIN = 6, 6
+RACING_SHARE = 0.2
+# A switchover that has not ended after this time waits for a transaction that it cannot move.
+BLOCKED_SECONDS = 12
+
+
+def generate(dice: Random, is_plain: bool) -> Script:
+    profile = Profile(tables=(1, 2), is_plain=is_plain, is_comparable=True)
+    schema = SchemaGenerator(dice, profile).generate()
+    return Script(schema, WorkloadGenerator(dice, schema, profile).session(STEPS_MIN), is_plain)
+
+
+class Change:
+    """One switchover or kill, and the sessions that suffer it."""
+
+    def __init__(self, bed: Testbed, reference: Path, scripts: list[Script], seed: int, kind: str) -> None:
+        self.bed, self.reference, self.kind = bed, reference, kind
+        self.old_master, self.slaves = bed.master(), bed.slaves()
+        dice = Random(f"replay {seed} {kind}")
+        # The clients of a killed node lose their connections, so no session uses it.
+        routes = self.slaves + ([self.old_master] if kind == "switchover" else [])
+        self.trials: list[Trial] = []
+        for number, script in enumerate(scripts):
+            for pause in range(1, len(script.steps)):
+                node = routes[(seed + len(self.trials)) % len(routes)]
+                self.trials.append(Trial(script, pause, node, f"{kind}_{number}_{pause}", dice.random() < RACING_SHARE))
+
+    def learn_from(self, kill: "Change") -> None:
+        """A switchover waits for a transaction that cannot be replayed. Each one that did not survive the kill therefore continues meanwhile."""
+        for trial, earlier in zip(self.trials, kill.trials, strict=True):
+            has_survived = not earlier.interruption and not earlier.is_racing and trial.script.steps[trial.pause].sql != "ROLLBACK"
+            trial.is_racing |= earlier.pauses_in_transaction and not has_survived and not trial.script.is_plain
+
+    def run(self) -> None:
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda trial: trial.create_schema(self.old_master), self.trials))
+            self.bed.catch_up()
+            list(pool.map(Trial.run_until_pause, self.trials))
+        require(self.bed.master() is self.old_master, "the master changed by itself")
+        with ThreadPoolExecutor(len(self.trials) + 1) as pool:
+            change = pool.submit(self.change_master)
+            running: dict[Trial, Future[None]] = {}
+
+            def resume(trials: list[Trial]) -> None:
+                running.update({trial: pool.submit(trial.run_to_end) for trial in trials if trial not in running})
+
+            resume([trial for trial in self.trials if trial.is_racing])
+            if self.kind == "switchover" and not wait([change], BLOCKED_SECONDS).done:
+                for trial in self.trials:
+                    trial.is_racing |= trial.pauses_in_transaction and not trial.script.is_plain
+                resume([trial for trial in self.trials if trial.is_racing])
+            master = change.result()
+            resume(self.trials)
+            for future in running.values():
+                future.result()
+        with connect(master) as client:
+            roll_back_prepared(client)
+        if not self.old_master.is_running:
+            self.bed.revive(self.old_master)
+        self.bed.catch_up()
+
+    def change_master(self) -> Node:
+        if self.kind == "switchover":
+            self.old_master.run(f".switchover {self.slaves[0].number}")
+        else:
+            self.bed.kill(self.old_master)
+        return self.bed.master()
+
+    def route(self, node: Node, master: Node) -> str:
+        return "the old master" if node is self.old_master else "the promoted slave" if node is master else "the other slave"
+
+    def judge(self) -> str:
+        master = self.bed.master()
+        # Many sessions fail for one reason, so only the shortest history is shown for each message.
+        failures: dict[str, list[str]] = defaultdict(list)
+        with (Client(database_socket(master)) as at_master, Client(database_socket(self.bed.slaves()[0])) as first,
+              Client(database_socket(self.bed.slaves()[1])) as second):
+            for trial in self.trials:
+                stored, *copies = (read_contents(client, trial.database, with_sequences=False) for client in (at_master, first, second))
+                try:
+                    trial.judge(self.reference, stored)
+                    for copy in copies:
+                        require(not (wrong := differences(stored, copy)), "a slave differs from the master: " + "; ".join(wrong.values()))
+                except CheckError as error:
+                    report = f"{trial.database}, through {self.route(trial.node, master)}: {error}\n{trial.history()}"
+                    failures[re.sub(r"\d+", "", str(error))[:30]].append(report)
+        shown = "\n".join(min(reports, key=len) for reports in failures.values())
+        require(not failures, f"{sum(map(len, failures.values()))} of {len(self.trials)} sessions failed at the {self.kind}:\n{shown}")
+        errors = Counter(trial.interruption.error for trial in self.trials if trial.interruption)
+        racing = sum(trial.is_racing for trial in self.trials)
+        return (f"at the {self.kind}, {len(self.trials) - errors.total()} sessions continued and {errors.total()} got an error {dict(errors)}, "
+                f"with {racing} running during the change")
+
+
+def run(binary: str, seed: int) -> str:
+    dice = Random(f"replay {seed}")
+    scripts = [generate(dice, is_plain=number == 0) for number in range(SCRIPTS)]
+    results, failures = [], []
+    with testbed(binary) as bed, plain_server(bed.cluster.home) as reference:
+        kill = None
+        for kind in ("kill", "switchover"):
+            change = Change(bed, reference, scripts, seed, kind)
+            if kill:
+                change.learn_from(kill)
+            change.run()
+            try:
+                results.append(change.judge())
+            except CheckError as error:
+                failures.append(str(error))
+            bed.cluster.wait_until_well()
+            kill = change
+        require(not failures, "\n".join(failures))
+        bed.require_no_rebuild()
+    return "; ".join(results)

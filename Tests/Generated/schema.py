@@ -1,0 +1,198 @@
+"""Generates schemas.
+
+Every table has the same base columns, so that any statement fits any table. Each AUTO_INCREMENT counter and each sequence counts in a
+range of its own, and all other numbers are smaller than RANGE. A stored number therefore shows which counter it came from.
+"""
+
+from dataclasses import dataclass, field
+from enum import Enum, auto
+from random import Random
+
+RANGE = 1_000_000
+# Sequences count from here on. The ranges below belong to AUTO_INCREMENT counters.
+SEQUENCES = 20 * RANGE
+# Explicit values of id, k and parent are 1 to KEYS, so that statements collide often.
+KEYS = 12
+
+
+class Key(Enum):
+    AUTO_INCREMENT = auto()
+    NATURAL = auto()
+    SEQUENCE = auto()
+    NONE = auto()
+
+
+@dataclass(frozen=True)
+class Profile:
+    """Limits what is generated to what an oracle can judge."""
+
+    tables: tuple[int, int] = (3, 5)
+    # Only plain tables, and BEGIN, INSERT, UPDATE, DELETE, SELECT and COMMIT.
+    is_plain: bool = False
+    # A slave accepts every statement, and the results depend on nothing but the session's statements and the counters.
+    is_comparable: bool = False
+    # MyISAM and Aria tables are not crash-safe, so a test that kills databases at any moment leaves them out.
+    has_nontransactional: bool = True
+    bulk_rows: int = 1500
+
+
+@dataclass
+class Table:
+    name: str
+    key: Key
+    base: int
+    definition: str = ""
+    is_versioned: bool = False
+    is_partitioned: bool = False
+    has_fulltext: bool = False
+    has_view: bool = False
+
+
+@dataclass
+class Schema:
+    tables: list[Table] = field(default_factory=list)
+    # The names of the optional objects in OBJECTS that this schema has.
+    objects: set[str] = field(default_factory=set)
+    statements: list[str] = field(default_factory=list)
+
+
+# Each optional object has the objects that it needs, and its DDL.
+OBJECTS = {
+    "audit": ((), f"CREATE TABLE audit (id BIGINT AUTO_INCREMENT PRIMARY KEY, what VARCHAR(20), k INT, ref BIGINT) AUTO_INCREMENT={8 * RANGE + 1}"),
+    "totals": ((), "CREATE TABLE totals (id BIGINT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT) "
+                   f"AUTO_INCREMENT={9 * RANGE + 1} SELECT seq AS k, 0 AS n FROM seq_1_to_4"),
+    "journal": ((), "CREATE TABLE journal (k INT, what VARCHAR(20)) ENGINE={engine}"),
+    "journal_view": (("journal",), "CREATE VIEW journal_view AS SELECT k, what FROM journal"),
+    "outside": ((), "CREATE TABLE outside (n INT)"),
+    "tickets": ((), f"CREATE SEQUENCE tickets START {SEQUENCES + 1} {{cache}}"),
+    "numbers": ((), f"CREATE SEQUENCE numbers START {SEQUENCES + RANGE + 1} {{cache}}"),
+    "audited": (("audit",), "CREATE FUNCTION audited(x INT) RETURNS INT MODIFIES SQL DATA "
+                            "BEGIN INSERT INTO audit (what, k) VALUES ('function', x); RETURN x; END"),
+    "counted": (("totals",), "CREATE FUNCTION counted(x INT) RETURNS INT MODIFIES SQL DATA "
+                             "BEGIN INSERT INTO totals (k, n) VALUES (x % 6, 1) ON DUPLICATE KEY UPDATE n = n + 1; RETURN x; END"),
+    "journaled": (("journal",), "CREATE FUNCTION journaled(x INT) RETURNS INT MODIFIES SQL DATA "
+                                "BEGIN INSERT INTO journal VALUES (x, 'function'); RETURN x; END"),
+    "record": (("audit",), "CREATE PROCEDURE record(x INT) BEGIN INSERT INTO audit (what, k) VALUES ('procedure', x); "
+                           "UPDATE t0 SET v = v + 1, ref = LAST_INSERT_ID() WHERE k = x; SELECT k, v FROM t0 WHERE k = x; END"),
+}
+NONTRANSACTIONAL = {"journal", "journal_view", "journaled"}
+
+# Each trigger has the object that it needs, its time and event, and its body.
+TRIGGERS = [
+    ("audit", "AFTER INSERT", "INSERT INTO audit (what, k, ref) VALUES ('insert', NEW.k, NEW.id)"),
+    ("audit", "BEFORE INSERT", "INSERT INTO audit (what, k) VALUES ('before', NEW.k)"),
+    ("audit", "AFTER UPDATE", "INSERT INTO audit (what, k, ref) VALUES ('update', NEW.k, OLD.id)"),
+    ("audit", "AFTER DELETE", "INSERT INTO audit (what, k, ref) VALUES ('delete', OLD.k, OLD.id)"),
+    ("totals", "AFTER INSERT", "INSERT INTO totals (k, n) VALUES (NEW.k % 6, 1) ON DUPLICATE KEY UPDATE n = n + 1"),
+    ("totals", "BEFORE INSERT", "REPLACE INTO totals (k, n) VALUES (NEW.k % 6, NEW.v)"),
+    ("counted", "BEFORE INSERT", "SET NEW.v = counted(NEW.k)"),
+    ("journal", "AFTER INSERT", "INSERT INTO journal VALUES (NEW.k, 'insert')"),
+    ("journal", "AFTER UPDATE", "INSERT INTO journal VALUES (NEW.k, 'update')"),
+    ("numbers", "BEFORE INSERT", "SET NEW.ref = NEXTVAL(numbers)"),
+    ("", "BEFORE UPDATE", "SET NEW.v = NEW.v + 1"),
+]
+
+# Each optional column or index has its probability.
+COLUMNS = [
+    (0.3, "doubled INT AS (v * 2) VIRTUAL, KEY (doubled)"),
+    (0.15, "label VARCHAR(20) AS (CONCAT(k, ':', v)) STORED"),
+    (0.1, "size INT AS (LENGTH(s)) VIRTUAL"),
+    (0.1, "day DATE AS (DATE(ts)) STORED"),
+    (0.2, "hidden INT INVISIBLE DEFAULT 7"),
+    (0.15, "changed TIMESTAMP(6) NOT NULL DEFAULT NOW(6) ON UPDATE NOW(6)"),
+    (0.1, "amount DECIMAL(8, 2) DEFAULT 1.5, ratio DOUBLE DEFAULT 0.1, state ENUM('new', 'old') DEFAULT 'new', data BLOB DEFAULT x'00ff'"),
+    (0.1, "CHECK (v <> 13)"),
+    (0.2, "KEY (v)"),
+]
+TRANSACTION_PERIOD = "began BIGINT UNSIGNED AS ROW START INVISIBLE, ended BIGINT UNSIGNED AS ROW END INVISIBLE, PERIOD FOR SYSTEM_TIME (began, ended)"
+
+
+class SchemaGenerator:
+    def __init__(self, dice: Random, profile: Profile) -> None:
+        self.dice, self.profile, self.schema = dice, profile, Schema()
+        # Some schemas consist mostly of foreign keys, because cascades need several related tables to do anything.
+        self.foreign_key_chance = dice.choice([0.2, 0.9])
+
+    def generate(self) -> Schema:
+        for name in OBJECTS:
+            if self.chance(0.6 if name in ("tickets", "outside") else 0.2) and self.allows(name):
+                self.need(name)
+        for number in range(self.dice.randint(*self.profile.tables)):
+            self.add_table(number)
+        return self.schema
+
+    def chance(self, probability: float) -> bool:
+        """Decides on a feature, which a plain schema never has."""
+        return self.dice.random() < probability and not self.profile.is_plain
+
+    def allows(self, name: str) -> bool:
+        return self.profile.has_nontransactional or name not in NONTRANSACTIONAL
+
+    def need(self, name: str) -> None:
+        if name and name not in self.schema.objects:
+            needs, ddl = OBJECTS[name]
+            for other in needs:
+                self.need(other)
+            self.schema.objects.add(name)
+            self.schema.statements.append(ddl.format(engine=self.dice.choice(["MyISAM", "Aria"]), cache=self.dice.choice(["", "NOCACHE", "CACHE 3"])))
+
+    def add_table(self, number: int) -> None:
+        key = self.dice.choice([Key.AUTO_INCREMENT] * 4 + [Key.NATURAL] + ([] if self.profile.is_plain else [Key.SEQUENCE, Key.NONE, Key.NONE]))
+        table = Table(f"t{number}", key, (number + 1) * RANGE, is_versioned=self.chance(0.15), is_partitioned=self.chance(0.15))
+        parts = self.columns(table) + self.keys(table)
+        options = f" AUTO_INCREMENT={table.base + 1}" if key is Key.AUTO_INCREMENT else ""
+        if table.is_versioned:
+            options += " WITH SYSTEM VERSIONING"
+            if not self.profile.is_comparable and not table.is_partitioned and self.chance(0.2):
+                parts.append(TRANSACTION_PERIOD)
+        if table.is_partitioned:
+            options += self.dice.choice([
+                " PARTITION BY HASH (k) PARTITIONS 2",
+                " PARTITION BY RANGE (k) (PARTITION low VALUES LESS THAN (6), PARTITION high VALUES LESS THAN MAXVALUE)",
+                *([" PARTITION BY SYSTEM_TIME (PARTITION past HISTORY, PARTITION present CURRENT)"] if table.is_versioned else [])])
+        table.definition = f"CREATE TABLE {table.name} ({', '.join(parts)}){options}"
+        self.schema.tables.append(table)
+        self.schema.statements += [table.definition, self.first_rows(table)]
+        self.add_dependents(table)
+
+    def columns(self, table: Table) -> list[str]:
+        identity = {Key.AUTO_INCREMENT: " NOT NULL AUTO_INCREMENT", Key.NATURAL: " NOT NULL", Key.SEQUENCE: " NOT NULL DEFAULT NEXTVAL(numbers)"}
+        draws = self.chance(0.1)
+        if draws or table.key is Key.SEQUENCE:
+            self.need("numbers")
+        base = [f"id BIGINT{identity.get(table.key, '')}", "k INT NOT NULL", "v INT", "s TEXT", "parent BIGINT",
+                "ref BIGINT" + (" DEFAULT NEXTVAL(numbers)" if draws else ""), "note VARCHAR(60)", "ts TIMESTAMP NULL"]
+        return base + [column for probability, column in COLUMNS if self.chance(probability)]
+
+    def keys(self, table: Table) -> list[str]:
+        keys = []
+        if table.key is not Key.NONE:
+            keys.append("PRIMARY KEY (id, k)" if table.is_partitioned else "PRIMARY KEY (id)")
+            if self.dice.random() < 0.7:
+                keys.append("UNIQUE (k)")
+        if table.is_partitioned:
+            return keys
+        if self.chance(0.15):
+            keys.append("UNIQUE (s)")
+        if self.chance(0.25):
+            table.has_fulltext = True
+            keys.append("FULLTEXT words (s)")
+        parents = [other for other in self.schema.tables if other.key is not Key.NONE and not other.is_partitioned]
+        if parents and self.chance(self.foreign_key_chance):
+            on_delete, on_update = (self.dice.choice(["CASCADE"] * 4 + ["SET NULL", "RESTRICT"]) for _ in range(2))
+            keys.append(f"FOREIGN KEY (parent) REFERENCES {self.dice.choice(parents).name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
+        return keys
+
+    def first_rows(self, table: Table) -> str:
+        draws = table.key in (Key.AUTO_INCREMENT, Key.SEQUENCE)
+        rows = [f"({'DEFAULT' if draws and k % 2 else k}, {k}, {k * 10}, 'first row{k}')" for k in range(1, KEYS // 2 + 1)]
+        return f"INSERT INTO {table.name} (id, k, v, s) VALUES {', '.join(rows)}"
+
+    def add_dependents(self, table: Table) -> None:
+        if self.chance(0.25):
+            table.has_view = True
+            self.schema.statements.append(f"CREATE VIEW {table.name}_view AS SELECT id, k, v, s, parent, ref, note, ts FROM {table.name}")
+        triggers = [trigger for trigger in TRIGGERS if self.allows(trigger[0])]
+        for number, (needs, event, body) in enumerate(self.dice.sample(triggers, self.dice.randint(1, 2)) if self.chance(0.35) else []):
+            self.need(needs)
+            self.schema.statements.append(f"CREATE TRIGGER {table.name}_trigger{number} {event} ON {table.name} FOR EACH ROW {body}")

@@ -1,0 +1,164 @@
+"""A cluster of three small nodes and a plain server, with access to each database's own socket."""
+
+import contextlib
+import getpass
+import os
+import signal
+import time
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+from Harness.checks import CheckError, require, wait
+from Harness.cluster import PORTS, Cluster, Node, cluster
+from Harness.network import free_port
+from Harness.processes import spawn, stop
+from Harness.server import install_database, server_command
+
+from .client import Client, Reply
+
+# The node refuses nondeterministic DDL with this error, which is a legal outcome.
+NOT_REPEATABLE = 1235
+SYNTAX_ERROR = 1064
+PATIENCE_SECONDS = 120
+REBUILD = 'msg="receiving a snapshot" from='
+SMALL = {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "16M"}
+# The timeouts are long, so that a busy machine causes neither an election nor an error.
+SETTINGS: dict[str, Any] = {
+    "database": {"options": SMALL},
+    "failover": {"electionTimeoutMs": 3000, "clientWaitMs": 60000, "databaseTimeoutMs": 60000},
+    "replication": {"ackTimeoutMs": 60000},
+    "session": {"readYourWritesMs": 60000},
+    "limits": {"diskFreeBytesMin": 0},
+}
+
+
+def connect(node: Node, database: str = "") -> Client:
+    """A driver's session on the node."""
+    return Client((node.host, node.mysql_port), database, user="app")
+
+
+def database_socket(node: Node) -> Path:
+    return node.data / "mariadb.sock"
+
+
+def crash_report(log: Path) -> str:
+    """The first lines that mariadbd logged when it crashed, or nothing."""
+    _, found, rest = (log.read_text(errors="replace") if log.exists() else "").partition("got signal")
+    frames = [line[line.find("(") + 1:][:70] for line in rest.splitlines() if "(_Z" in line]
+    return found and f"{found}{rest.splitlines()[0]} {' '.join(frames[:6])}"
+
+
+def create(client: Client, database: str, statements: Sequence[str]) -> list[Reply]:
+    """Creates a database with a generated schema. An object that is refused, or that depends on a refused one, is left out."""
+    client.rows(f"CREATE DATABASE {database}")
+    client.rows(f"USE {database}")
+    replies = [client.run(sql) for sql in statements]
+    for sql, reply in zip(statements, replies, strict=True):
+        require(reply.error != SYNTAX_ERROR, f"{sql}: {reply}")
+    return replies
+
+
+def roll_back_prepared(client: Client, prefix: str = "") -> None:
+    """Rolls back the prepared XA transactions that broken sessions left behind."""
+    for *_, xid in client.run("XA RECOVER").rows:
+        if xid and xid.startswith(prefix):
+            client.run(f"XA ROLLBACK '{xid}'")
+
+
+def write_mark(client: Client) -> int:
+    """Commits a new number. A server that has it has applied all earlier transactions too."""
+    mark = time.time_ns()
+    client.rows(f"INSERT INTO marks.marks VALUES ({mark})")
+    return mark
+
+
+def create_marks(client: Client) -> None:
+    client.rows("CREATE DATABASE IF NOT EXISTS marks")
+    client.rows("CREATE TABLE IF NOT EXISTS marks.marks (mark BIGINT PRIMARY KEY)")
+
+
+def has_mark(socket: Path, mark: int) -> bool:
+    with Client(socket) as client:
+        return bool(client.rows(f"SELECT 1 FROM marks.marks WHERE mark = {mark}"))
+
+
+class Testbed:
+    def __init__(self, binary: str, nodes: Cluster) -> None:
+        self.binary, self.cluster = binary, nodes
+        for _ in range(3):
+            nodes.add(binary)
+        nodes.wait_until_well()
+        with connect(self.master()) as client:
+            create_marks(client)
+
+    @property
+    def nodes(self) -> list[Node]:
+        return self.cluster.nodes
+
+    def master(self) -> Node:
+        return self.cluster.master()
+
+    def slaves(self) -> list[Node]:
+        master = self.master()
+        return [node for node in self.nodes if node is not master]
+
+    def kill(self, node: Node) -> None:
+        """Kills the node and its database with SIGKILL."""
+        database = int((node.data / "mariadb/mariadb.pid").read_text())
+        node.stop(signal.SIGKILL)
+        with contextlib.suppress(ProcessLookupError):
+            os.kill(database, signal.SIGKILL)
+
+    def revive(self, node: Node) -> None:
+        node.start().wait_until_serving()
+        self.cluster.wait_until_well()
+
+    def require_no_crash(self) -> None:
+        for node in self.nodes:
+            report = crash_report(node.data / "mariadb.log")
+            require(not report, f"the database of node {node.number} crashed: {report}")
+
+    def rebuilds(self) -> dict[int, int]:
+        """How often each node has logged that it replaces its database."""
+        return {node.number: node.log.read_text(errors="replace").count(REBUILD) for node in self.nodes}
+
+    def require_no_rebuild(self) -> None:
+        require(not any(self.rebuilds().values()), f"a slave rebuilt itself; the counts by node are {self.rebuilds()}")
+
+    def catch_up(self) -> int:
+        """Waits until every running node has applied all that the master has, and returns the mark that shows it. A crash ends the wait."""
+        with connect(self.master()) as client:
+            mark = write_mark(client)
+        for node in self.nodes:
+            def is_settled(node: Node = node) -> bool:
+                return not node.is_running or bool(crash_report(node.data / "mariadb.log")) or has_mark(database_socket(node), mark)
+
+            try:
+                wait(f"node {node.number} applies what the master has", is_settled, PATIENCE_SECONDS)
+            except CheckError as error:
+                raise CheckError(f"{error}; its health is: {node.status()['health']}") from error
+        self.require_no_crash()
+        return mark
+
+
+@contextlib.contextmanager
+def testbed(binary: str, settings: dict[str, Any] | None = None) -> Iterator[Testbed]:
+    with cluster(SETTINGS | (settings or {})) as nodes:
+        yield Testbed(binary, nodes)
+
+
+@contextlib.contextmanager
+def plain_server(home: Path, server_id: int = 1000) -> Iterator[Path]:
+    """Runs a stock mariadbd with a node's character set and binlog format, and yields its socket. Its log is next to the socket."""
+    data, user = home / f"plain{server_id}", getpass.getuser()
+    socket = data.with_suffix(".sock")
+    install_database(data, "--auth-root-authentication-method=normal", f"--user={user}", "--innodb-log-file-size=16M")
+    process = spawn(data.with_suffix(".log"), server_command(
+        free_port(PORTS), datadir=data, socket=socket, tmpdir=home, user=user, server_id=server_id, log_bin="binlog", binlog_format="ROW",
+        log_bin_trust_function_creators=1, character_set_server="utf8mb4", collation_server="utf8mb4_general_ci", **SMALL))
+    try:
+        wait("the plain server starts", lambda: Client(socket)).close()
+        yield socket
+    finally:
+        stop([process], signal.SIGKILL)
