@@ -19,7 +19,7 @@ from .schema import Profile, SchemaGenerator
 from .testbed import NOT_REPEATABLE, PATIENCE_SECONDS, SYNTAX_ERROR, Testbed, connect, create, database_socket, plain_server, testbed, write_mark
 from .workload import Channel, WorkloadGenerator
 
-ROUNDS, BLOCKS, SESSIONS = 6, 250, 3
+ROUNDS, BLOCKS, SESSIONS = 7, 250, 3
 HISTORY_LINES_MAX = 25
 
 
@@ -43,7 +43,12 @@ def commits(socket: Path) -> int:
 def logged_commits(socket: Path) -> int:
     """The number of transactions in the master's binlog that a replica counts as a commit."""
     with Client(socket) as client:
-        return sum(event[2] == "Xid" for file, *_ in client.rows("SHOW BINARY LOGS") for event in client.rows(f"SHOW BINLOG EVENTS IN '{file}'"))
+        return sum(kind == "Xid" or text == "COMMIT" for file, *_ in client.rows("SHOW BINARY LOGS")
+                   for _, _, kind, _, _, text in client.rows(f"SHOW BINLOG EVENTS IN '{file}'"))
+
+
+def merging(counts: Counter[str]) -> str:
+    return f"{counts['logged']} transactions were applied in {counts['applied']} commits"
 
 
 class Round:
@@ -52,7 +57,9 @@ class Round:
     def __init__(self, bed: Testbed, control: StockReplica, seed: int, number: int) -> None:
         self.bed, self.control, self.database = bed, control, f"apply{number}"
         self.dice = Random(f"apply {seed} {number}")
-        self.schema = SchemaGenerator(self.dice, Profile()).generate()
+        # The last round is plain, so that nothing in it prevents merging.
+        self.profile = Profile(is_plain=number == ROUNDS - 1)
+        self.schema = SchemaGenerator(self.dice, self.profile).generate()
         self.master, self.delayed = bed.master(), bed.slaves()[number % 2]
         self.history: list[str] = []
         self.blocks: list[list[Turn]] = []
@@ -62,13 +69,21 @@ class Round:
     def run(self) -> None:
         try:
             self.create_schema()
+            self.bed.catch_up()
+            before = self.commit_counts()
             with suspended(self.delayed):
                 self.run_workload()
             self.bed.catch_up()
+            self.counts.update(self.commit_counts() - before)
             self.bed.require_no_rebuild()
             self.compare()
+            if self.profile.is_plain:
+                require(0 < 2 * self.counts["applied"] < self.counts["logged"], f"the slave did not merge its backlog: {merging(self.counts)}")
         except (CheckError, OSError) as error:
             raise CheckError(f"{self.database}: {error}\n{self.explain()}") from error
+
+    def commit_counts(self) -> Counter[str]:
+        return Counter(logged=logged_commits(database_socket(self.master)), applied=commits(database_socket(self.delayed)))
 
     def create_schema(self) -> None:
         with connect(self.master) as client:
@@ -80,7 +95,7 @@ class Round:
 
     def run_workload(self) -> None:
         """The sessions take turns block by block, so that a seed always gives the same binlog."""
-        generator = WorkloadGenerator(self.dice, self.schema, Profile())
+        generator = WorkloadGenerator(self.dice, self.schema, self.profile)
         with contextlib.ExitStack() as stack:
             other, *clients = [stack.enter_context(connect(self.master, self.database)) for _ in range(1 + SESSIONS)]
             for _ in range(BLOCKS if self.schema.tables else 0):
@@ -140,17 +155,12 @@ class Round:
 def run(binary: str, seed: int) -> str:
     counts: Counter[str] = Counter()
     with testbed(binary) as bed, plain_server(bed.cluster.home) as server:
-        master, slaves = bed.master(), bed.slaves()
+        master = bed.master()
         control = StockReplica(server, master.mysql_port, "app", database_socket(master))
         for number in range(ROUNDS):
             current = Round(bed, control, seed, number)
             current.run()
             counts += current.counts
-        transactions = logged_commits(database_socket(master))
-        applied = [commits(database_socket(slave)) for slave in slaves]
-        evidence = f"the slaves applied {transactions} transactions in {applied[0]} and {applied[1]} commits"
-        # Each slave had half of the transactions as a backlog, and DDL, XA and non-transactional tables interrupt the merging.
-        require(min(applied) > 0 and sum(applied) < 1.8 * transactions, f"merging was not shown to occur: {evidence}")
         bed.cluster.wait_until_well()
     return (f"{counts['succeeded']} statements succeeded and {counts['failed']} failed; the node refused {counts['refused']} as nondeterministic; "
-            f"{evidence}; the stock replica agreed in {ROUNDS - counts['control']} of {ROUNDS} rounds")
+            f"{merging(counts)}; the stock replica agreed in {ROUNDS - counts['control']} of {ROUNDS} rounds")

@@ -9,6 +9,7 @@ from collections import Counter, defaultdict
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from pathlib import Path
 from random import Random
+from string import ascii_lowercase
 
 from Harness.checks import CheckError, require
 from Harness.cluster import Node
@@ -20,15 +21,17 @@ from .testbed import Testbed, connect, database_socket, plain_server, roll_back_
 from .trial import Script, Trial
 from .workload import WorkloadGenerator
 
-SCRIPTS, STEPS_MIN = 6, 6
+SCRIPTS, STEPS_MIN = 10, 6
 RACING_SHARE = 0.2
 # A switchover that has not ended after this time waits for a transaction that it cannot move.
 BLOCKED_SECONDS = 12
 
 
-def generate(dice: Random, is_plain: bool) -> Script:
+def generate(dice: Random, number: int) -> Script:
+    """The first script is plain. Each has its own table names, so that a decision by name for one script does not affect another."""
+    is_plain = number == 0
     profile = Profile(tables=(1, 2), is_plain=is_plain, is_comparable=True)
-    schema = SchemaGenerator(dice, profile).generate()
+    schema = SchemaGenerator(dice, profile, prefix=ascii_lowercase[number]).generate()
     return Script(schema, WorkloadGenerator(dice, schema, profile).session(STEPS_MIN), is_plain)
 
 
@@ -116,7 +119,7 @@ class Change:
 
 def run(binary: str, seed: int) -> str:
     dice = Random(f"replay {seed}")
-    scripts = [generate(dice, is_plain=number == 0) for number in range(SCRIPTS)]
+    scripts = [generate(dice, number) for number in range(SCRIPTS)]
     results, failures = [], []
     with testbed(binary) as bed, plain_server(bed.cluster.home) as reference:
         kill = None

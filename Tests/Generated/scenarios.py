@@ -100,14 +100,14 @@ class Operator:
         return f"{self.command('backup create')}, exit {self.program('backup', 'list', '--repository', repository).returncode}"
 
     def remove(self, send: Callable[[int], str]) -> str:
-        """Adds a witness, stops it and removes it."""
-        settings = {"role": "witness", "failover": self.master.settings["failover"]}
-        witness = Node(self.bed.cluster.home, 10 + next(self.serial), self.bed.binary, self.master, settings).start()
+        """Adds a fourth node, stops it and removes it."""
+        settings = self.bed.cluster.settings
+        extra = Node(self.bed.cluster.home, 10 + next(self.serial), self.bed.binary, self.master, settings).start()
         try:
-            wait("the witness joins", lambda: re.search(rf"\b{witness.number}=(witness|voter)", self.master.status()["members"]), PATIENCE_SECONDS)
+            wait("the node joins", lambda: re.search(rf"\b{extra.number}=", self.master.status()["members"]), PATIENCE_SECONDS)
         finally:
-            witness.stop(signal.SIGTERM)
-        return wait("the witness is removed", lambda: "" if "NOT-READY" in (kind := send(witness.number)) else kind, PATIENCE_SECONDS, 0.5)
+            extra.stop(signal.SIGTERM)
+        return wait("the node is removed", lambda: "" if "NOT-READY" in (kind := send(extra.number)) else kind, PATIENCE_SECONDS, 0.5)
 
     def rebuild(self, send: Callable[[], str]) -> str:
         before = int(self.slave.status()["rebuilds"])

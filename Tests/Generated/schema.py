@@ -13,6 +13,8 @@ RANGE = 1_000_000
 SEQUENCES = 20 * RANGE
 # Explicit values of id, k and parent are 1 to KEYS, so that statements collide often.
 KEYS = 12
+# A new table has the rows with k from 1 to FIRST_KEYS.
+FIRST_KEYS = 6
 
 
 class Key(Enum):
@@ -73,7 +75,7 @@ OBJECTS = {
     "journaled": (("journal",), "CREATE FUNCTION journaled(x INT) RETURNS INT MODIFIES SQL DATA "
                                 "BEGIN INSERT INTO journal VALUES (x, 'function'); RETURN x; END"),
     "record": (("audit",), "CREATE PROCEDURE record(x INT) BEGIN INSERT INTO audit (what, k) VALUES ('procedure', x); "
-                           "UPDATE t0 SET v = v + 1, ref = LAST_INSERT_ID() WHERE k = x; SELECT k, v FROM t0 WHERE k = x; END"),
+                           "UPDATE {first} SET v = v + 1, ref = LAST_INSERT_ID() WHERE k = x; SELECT k, v FROM {first} WHERE k = x; END"),
 }
 NONTRANSACTIONAL = {"journal", "journal_view", "journaled"}
 
@@ -108,8 +110,8 @@ TRANSACTION_PERIOD = "began BIGINT UNSIGNED AS ROW START INVISIBLE, ended BIGINT
 
 
 class SchemaGenerator:
-    def __init__(self, dice: Random, profile: Profile) -> None:
-        self.dice, self.profile, self.schema = dice, profile, Schema()
+    def __init__(self, dice: Random, profile: Profile, prefix: str = "t") -> None:
+        self.dice, self.profile, self.prefix, self.schema = dice, profile, prefix, Schema()
         # Some schemas consist mostly of foreign keys, because cascades need several related tables to do anything.
         self.foreign_key_chance = dice.choice([0.2, 0.9])
 
@@ -134,11 +136,12 @@ class SchemaGenerator:
             for other in needs:
                 self.need(other)
             self.schema.objects.add(name)
-            self.schema.statements.append(ddl.format(engine=self.dice.choice(["MyISAM", "Aria"]), cache=self.dice.choice(["", "NOCACHE", "CACHE 3"])))
+            engine, cache = self.dice.choice(["MyISAM", "Aria"]), self.dice.choice(["CACHE 1000", "NOCACHE", "CACHE 3"])
+            self.schema.statements.append(ddl.format(engine=engine, cache=cache, first=f"{self.prefix}0"))
 
     def add_table(self, number: int) -> None:
         key = self.dice.choice([Key.AUTO_INCREMENT] * 4 + [Key.NATURAL] + ([] if self.profile.is_plain else [Key.SEQUENCE, Key.NONE, Key.NONE]))
-        table = Table(f"t{number}", key, (number + 1) * RANGE, is_versioned=self.chance(0.15), is_partitioned=self.chance(0.15))
+        table = Table(f"{self.prefix}{number}", key, (number + 1) * RANGE, is_versioned=self.chance(0.15), is_partitioned=self.chance(0.15))
         parts = self.columns(table) + self.keys(table)
         options = f" AUTO_INCREMENT={table.base + 1}" if key is Key.AUTO_INCREMENT else ""
         if table.is_versioned:
@@ -185,8 +188,8 @@ class SchemaGenerator:
 
     def first_rows(self, table: Table) -> str:
         draws = table.key in (Key.AUTO_INCREMENT, Key.SEQUENCE)
-        rows = [f"({'DEFAULT' if draws and k % 2 else k}, {k}, {k * 10}, 'first row{k}')" for k in range(1, KEYS // 2 + 1)]
-        return f"INSERT INTO {table.name} (id, k, v, s) VALUES {', '.join(rows)}"
+        rows = [f"({'DEFAULT' if draws and k % 2 else k}, {k}, {k * 10}, 'first row{k}', {k + k % 2})" for k in range(1, FIRST_KEYS + 1)]
+        return f"INSERT INTO {table.name} (id, k, v, s, parent) VALUES {', '.join(rows)}"
 
     def add_dependents(self, table: Table) -> None:
         if self.chance(0.25):

@@ -7,7 +7,7 @@ in a counter changes nothing but the IDs themselves.
 from collections.abc import Callable
 from random import Random
 
-from .schema import KEYS, Key, Profile, Schema, Table
+from .schema import FIRST_KEYS, KEYS, Key, Profile, Schema, Table
 
 # An explicit ID above the counter is a multiple of this. No generated ID of a short session is.
 JUMP = 1000
@@ -40,7 +40,7 @@ class StatementGenerator:
     # Values
 
     def key(self) -> str:
-        return f"«{self.dice.randint(1, KEYS)}»"
+        return f"«{self.dice.randint(1, self.dice.choice([FIRST_KEYS, KEYS]))}»"
 
     def identity(self, table: Table) -> str:
         if table.key is Key.SEQUENCE and self.dice.random() < 0.6:
@@ -93,7 +93,7 @@ class StatementGenerator:
     def write(self) -> str:
         if self.profile.is_plain:
             return self.pick([(5, self.fresh_insert), (3, self.update), (1, self.delete)])
-        return self.pick([(4, self.fresh_insert), (4, self.insert), (5, self.upsert), (3, self.replace), (2, self.insert_ignore), (2, self.copy),
+        return self.pick([(4, self.fresh_insert), (4, self.insert), (7, self.upsert), (3, self.replace), (2, self.insert_ignore), (2, self.copy),
                           (4, self.update), (3, self.move), (1, self.joined_update), (3, self.delete), (2, self.indirect_write)])
 
     def fresh_insert(self, table: Table) -> str:
@@ -114,13 +114,14 @@ class StatementGenerator:
 
     def upsert(self, table: Table) -> str:
         change = self.dice.choice(["v = v + VALUES(v)", "v = v + VALUES(v)", "v = v", "id = LAST_INSERT_ID(id), v = v + 1", "ts = VALUES(ts)"])
-        values = self.values(table, self.dice.randint(1, 3), self.dice.random() < 0.2)
+        values = self.values(table, self.dice.choice([1, 2, 3, 4]), self.dice.random() < 0.2)
         return f"INSERT INTO {table.name} {values} ON DUPLICATE KEY UPDATE {change}{self.returning()}"
 
     def copy(self, table: Table) -> str:
         shift = self.dice.choice([0, 3, 20])
         column, value = ("", "") if table.key in (Key.AUTO_INCREMENT, Key.SEQUENCE) else ("id, ", f"a.k + {shift}, ")
-        verb, ending = self.dice.choice([("INSERT", ""), ("INSERT IGNORE", ""), ("REPLACE", ""), ("INSERT", " ON DUPLICATE KEY UPDATE note = 'again'")])
+        upsert = ("INSERT", " ON DUPLICATE KEY UPDATE note = 'again'")
+        verb, ending = self.dice.choice([("INSERT", ""), ("INSERT IGNORE", ""), ("REPLACE", ""), upsert])
         return (f"{verb} INTO {table.name} ({column}k, v) SELECT {value}a.k + {shift}, a.v FROM {self.table().name} a "
                 f"WHERE a.k <= {self.key()} ORDER BY a.k, a.v LIMIT 3{ending}")
 

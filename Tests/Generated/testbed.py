@@ -21,7 +21,6 @@ from .client import Client, Reply
 NOT_REPEATABLE = 1235
 SYNTAX_ERROR = 1064
 PATIENCE_SECONDS = 120
-REBUILD = 'msg="receiving a snapshot" from='
 SMALL = {"innodb_buffer_pool_size": "64M", "innodb_log_file_size": "16M"}
 # The timeouts are long, so that a busy machine causes neither an election nor an error.
 SETTINGS: dict[str, Any] = {
@@ -45,7 +44,7 @@ def database_socket(node: Node) -> Path:
 def crash_report(log: Path) -> str:
     """The first lines that mariadbd logged when it crashed, or nothing."""
     _, found, rest = (log.read_text(errors="replace") if log.exists() else "").partition("got signal")
-    frames = [line[line.find("(") + 1:][:70] for line in rest.splitlines() if "(_Z" in line]
+    frames = [line.partition("(")[2][:60] for line in rest.splitlines() if "(_Z" in line]
     return found and f"{found}{rest.splitlines()[0]} {' '.join(frames[:6])}"
 
 
@@ -89,6 +88,8 @@ class Testbed:
         for _ in range(3):
             nodes.add(binary)
         nodes.wait_until_well()
+        self.inodes: dict[int, list[int]] = {}
+        self.rebuilds()
         with connect(self.master()) as client:
             create_marks(client)
 
@@ -120,8 +121,11 @@ class Testbed:
             require(not report, f"the database of node {node.number} crashed: {report}")
 
     def rebuilds(self) -> dict[int, int]:
-        """How often each node has logged that it replaces its database."""
-        return {node.number: node.log.read_text(errors="replace").count(REBUILD) for node in self.nodes}
+        """How often each node's database has been replaced. A snapshot arrives in a new directory, which has another inode."""
+        for node in self.nodes:
+            if (inode := (node.data / "mariadb").stat().st_ino) != self.inodes.setdefault(node.number, [inode])[-1]:
+                self.inodes[node.number].append(inode)
+        return {number: len(inodes) - 1 for number, inodes in self.inodes.items()}
 
     def require_no_rebuild(self) -> None:
         require(not any(self.rebuilds().values()), f"a slave rebuilt itself; the counts by node are {self.rebuilds()}")
@@ -135,7 +139,7 @@ class Testbed:
                 return not node.is_running or bool(crash_report(node.data / "mariadb.log")) or has_mark(database_socket(node), mark)
 
             try:
-                wait(f"node {node.number} applies what the master has", is_settled, PATIENCE_SECONDS)
+                wait(f"node {node.number} applies what the master has", is_settled, PATIENCE_SECONDS / 2)
             except CheckError as error:
                 raise CheckError(f"{error}; its health is: {node.status()['health']}") from error
         self.require_no_crash()

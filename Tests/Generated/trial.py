@@ -139,7 +139,8 @@ class Trial:
                 self.expected = []
                 for index, step in enumerate(self.script.steps[:count]):
                     is_refused = index < len(self.replies) and self.replies[index].error == NOT_REPEATABLE
-                    self.expected.append(self.replies[index] if is_refused else step.run(other if step.channel is Channel.OTHER else client, database))
+                    session = other if step.channel is Channel.OTHER else client
+                    self.expected.append(self.replies[index] if is_refused else step.run(session, database))
                 for sql in (f"XA END '{database}'", f"XA ROLLBACK '{database}'", "ROLLBACK"):
                     client.run(sql)
             roll_back_prepared(other)
