@@ -36,6 +36,11 @@ def binlog_state(node: Node) -> set[str]:
         return set(client.value("SELECT @@global.gtid_binlog_state").split(",")) - {""}
 
 
+def server_id(node: Node) -> str:
+    with Client(database_socket(node)) as client:
+        return client.value("SELECT @@global.server_id")
+
+
 class Inspection:
     """Runs the scenarios of one phase, and checks after each one that it did no harm."""
 
@@ -54,12 +59,13 @@ class Inspection:
     def observe(self, name: str, scenario: Callable[[Operator], dict[str, str]]) -> None:
         self.operator.find_roles()
         master = self.operator.master
-        before = binlog_state(master)
+        before, writers = binlog_state(master), {server_id(master)}
         try:
             self.kinds |= scenario(self.operator)
             # A former master's database restarts, so only the new master's log can be read.
-            writers = {master.number, (current := self.bed.master()).number}
-            foreign = [gtid for gtid in binlog_state(current) - before if int(gtid.split("-")[1]) not in writers]
+            if (current := self.bed.master()) is not master:
+                writers.add(server_id(current))
+            foreign = [gtid for gtid in binlog_state(current) - before if gtid.split("-")[1] not in writers]
             require(not foreign, f"node {master.number} logged {foreign}, which does not have its server ID")
             self.bed.cluster.wait_until_well()
             self.bed.catch_up()

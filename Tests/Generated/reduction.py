@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import tempfile
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -11,13 +12,13 @@ from Harness.checks import CheckError
 
 from .client import Client
 from .control import StockReplica
-from .testbed import create, create_marks, plain_server, roll_back_prepared, write_mark
+from .testbed import crash_report, create, create_marks, plain_server, roll_back_prepared, write_mark
 from .workload import Channel, Step
 
 T = TypeVar("T")
 # A step and the number of the session that runs it.
 Turn = tuple[int, Step]
-SECONDS_MAX = 60
+SECONDS_MAX = 90
 
 
 def shorten(items: list[T], still_fails: Callable[[list[T]], bool]) -> list[T]:
@@ -33,17 +34,24 @@ def shorten(items: list[T], still_fails: Callable[[list[T]], bool]) -> list[T]:
 
 def symptoms(found: dict[str, str]) -> set[str]:
     """The objects that differ, or the reason for a stop without its names and numbers."""
-    return {name or re.sub(r"\d+", "", description)[:40] for name, description in found.items()}
+    return {name or re.sub(r"\d+", "", description)[:25] for name, description in found.items()}
 
 
 class Reducer:
-    def __init__(self, master: Path, replica: Path) -> None:
-        with Client(master) as client:
-            self.replica = StockReplica(replica, int(client.value("SELECT @@port")), "root", master)
-            create_marks(client)
-        self.master, self.attempts, self.deadline = master, 0, time.monotonic() + SECONDS_MAX
+    def __init__(self, home: Path, servers: contextlib.ExitStack) -> None:
+        self.home, self.servers = home, servers
+        self.attempts, self.deadline = 0, time.monotonic() + SECONDS_MAX
         self.wanted: set[str] = set()
         self.found: dict[str, str] = {}
+        self.replace_servers()
+
+    def replace_servers(self) -> None:
+        self.servers.close()
+        home = Path(self.servers.enter_context(tempfile.TemporaryDirectory(dir=self.home)))
+        self.master, replica = (self.servers.enter_context(plain_server(home, server_id)) for server_id in (1, 2))
+        with Client(self.master) as client:
+            self.replica = StockReplica(replica, int(client.value("SELECT @@port")), "root", self.master)
+            create_marks(client)
 
     def fails(self, schema: list[str], turns: list[Turn]) -> bool:
         if time.monotonic() > self.deadline:
@@ -51,7 +59,9 @@ class Reducer:
         try:
             found = self.attempt(schema, turns)
         except (CheckError, OSError):
-            return False
+            report = crash_report(self.master.with_suffix(".log"))
+            found = {"": f"the master crashed: {report}"} if report else {}
+            self.replace_servers()
         self.wanted = self.wanted or symptoms(found)
         if is_same := bool(symptoms(found) & self.wanted):
             self.found = found
@@ -73,7 +83,9 @@ class Reducer:
             roll_back_prepared(other)
             found = self.replica.differences(database, write_mark(other))
             other.run(f"DROP DATABASE {database}")
-        if "" in found:
+        if "crashed" in found.get("", ""):
+            self.replace_servers()
+        elif "" in found:
             self.replica.skip_to_end()
         return found
 
@@ -83,8 +95,8 @@ def reduce(home: Path, schema: list[str], blocks: list[list[Turn]]) -> str | Non
     def flat(chosen: list[list[Turn]]) -> list[Turn]:
         return [turn for block in chosen for turn in block]
 
-    with plain_server(home, 1001) as master, plain_server(home, 1002) as replica:
-        reducer = Reducer(master, replica)
+    with contextlib.ExitStack() as servers:
+        reducer = Reducer(home, servers)
         if not reducer.fails(schema, flat(blocks)):
             return None
         turns = flat(shorten(blocks, lambda fewer: reducer.fails(schema, flat(fewer))))

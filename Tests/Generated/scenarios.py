@@ -110,10 +110,10 @@ class Operator:
         return wait("the node is removed", lambda: "" if "NOT-READY" in (kind := send(extra.number)) else kind, PATIENCE_SECONDS, 0.5)
 
     def rebuild(self, send: Callable[[], str]) -> str:
-        before = int(self.slave.status()["rebuilds"])
+        before = self.bed.rebuilds()[self.slave.number]
         kind = send()
         self.requested_rebuilds[self.slave.number] += 1
-        wait("the slave is rebuilt", lambda: int(self.slave.status()["rebuilds"]) > before and self.slave.run("SELECT 1"), PATIENCE_SECONDS)
+        wait("the slave is rebuilt", lambda: self.bed.rebuilds()[self.slave.number] > before and self.slave.run("SELECT 1"), PATIENCE_SECONDS)
         return kind
 
     def restart(self, send: Callable[[], str]) -> str:

@@ -93,8 +93,9 @@ class StatementGenerator:
     def write(self) -> str:
         if self.profile.is_plain:
             return self.pick([(5, self.fresh_insert), (3, self.update), (1, self.delete)])
-        return self.pick([(4, self.fresh_insert), (4, self.insert), (7, self.upsert), (3, self.replace), (2, self.insert_ignore), (2, self.copy),
-                          (4, self.update), (3, self.move), (1, self.joined_update), (3, self.delete), (2, self.indirect_write)])
+        return self.pick([(4, self.fresh_insert), (4, self.insert), (5, self.upsert), (3, self.accumulate), (3, self.replace),
+                          (2, self.insert_ignore), (2, self.copy), (4, self.update), (3, self.move), (1, self.joined_update), (3, self.delete),
+                          (2, self.indirect_write)])
 
     def fresh_insert(self, table: Table) -> str:
         """An INSERT of new keys, which therefore succeeds."""
@@ -116,6 +117,12 @@ class StatementGenerator:
         change = self.dice.choice(["v = v + VALUES(v)", "v = v + VALUES(v)", "v = v", "id = LAST_INSERT_ID(id), v = v + 1", "ts = VALUES(ts)"])
         values = self.values(table, self.dice.choice([1, 2, 3, 4]), self.dice.random() < 0.2)
         return f"INSERT INTO {table.name} {values} ON DUPLICATE KEY UPDATE {change}{self.returning()}"
+
+    def accumulate(self, table: Table) -> str:
+        """An upsert of several keys that probably all exist, as an application that maintains counters sends it."""
+        draws = table.key in (Key.AUTO_INCREMENT, Key.SEQUENCE)
+        rows = ", ".join(f"({'' if draws else f'«{key}», '}«{key}», {self.amount()})" for key in self.dice.sample(range(1, FIRST_KEYS + 1), 3))
+        return f"INSERT INTO {table.name} ({'' if draws else 'id, '}k, v) VALUES {rows} ON DUPLICATE KEY UPDATE v = (v + VALUES(v)) % 1000"
 
     def copy(self, table: Table) -> str:
         shift = self.dice.choice([0, 3, 20])

@@ -42,7 +42,7 @@ def database_socket(node: Node) -> Path:
 
 
 def crash_report(log: Path) -> str:
-    """The first lines that mariadbd logged when it crashed, or nothing."""
+    """The signal and the top of the stack that mariadbd has logged so far, or nothing if it has not crashed."""
     _, found, rest = (log.read_text(errors="replace") if log.exists() else "").partition("got signal")
     frames = [line.partition("(")[2][:60] for line in rest.splitlines() if "(_Z" in line]
     return found and f"{found}{rest.splitlines()[0]} {' '.join(frames[:6])}"

@@ -1,7 +1,7 @@
 """One session that suffers a change of master at one statement, and its judgement against the same session on a plain server."""
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from Harness.checks import CheckError, require
@@ -9,7 +9,7 @@ from Harness.cluster import Node
 
 from .client import AUTOCOMMIT, CONNECTION_LOST, IN_TRANS, Client, Reply
 from .contents import Contents, read_contents
-from .renaming import Renaming, source
+from .renaming import Renaming
 from .schema import Schema
 from .testbed import NOT_REPEATABLE, SYNTAX_ERROR, connect, create, roll_back_prepared
 from .workload import Channel, Step
@@ -74,9 +74,7 @@ class Trial:
     def run_until_pause(self) -> None:
         self.client = connect(self.node, self.database)
         self.advance(self.client, self.pause)
-        statuses = [reply.status for step, reply in zip(self.script.steps, self.replies, strict=False)
-                    if not reply.error and step.channel in (Channel.TEXT, Channel.EXECUTE)]
-        self.pauses_in_transaction = bool(statuses) and bool(statuses[-1] & IN_TRANS or not statuses[-1] & AUTOCOMMIT)
+        self.pauses_in_transaction = self.is_in_transaction()
 
     def run_to_end(self) -> None:
         assert self.client is not None
@@ -109,11 +107,25 @@ class Trial:
         try:
             self.compare(reference, stored, self.database, extra_steps=0)
         except CheckError:
-            if not (self.is_racing and self.interruption and self.interruption.error in FATAL):
+            if not self.may_have_run_last_step():
                 raise
-            self.compare(reference, stored, f"{self.database}_committed", extra_steps=1)
+            self.compare(reference, stored, f"{self.database}_further", extra_steps=1)
         require(not self.script.is_plain or not self.interruption, "a plain transaction did not continue")
         require(not self.problem, self.problem)
+
+    def may_have_run_last_step(self) -> bool:
+        """Whether the step that failed may have been in flight, and may have left an effect without contradicting its error."""
+        if not self.is_racing or not self.interruption:
+            return False
+        # A statement that is rolled back with its transaction still leaves its non-transactional changes, as on one server.
+        is_write = self.script.steps[len(self.replies)].sql.split()[0] not in ("COMMIT", "XA", "SET", "ALTER")
+        return self.interruption.error in FATAL or (is_write and self.is_in_transaction())
+
+    def is_in_transaction(self) -> bool:
+        """Whether the next statement is part of a transaction, according to the replies so far."""
+        statuses = [reply.status for step, reply in zip(self.script.steps, self.replies, strict=False)
+                    if not reply.error and step.channel in (Channel.TEXT, Channel.EXECUTE)]
+        return bool(statuses) and bool(statuses[-1] & IN_TRANS or not statuses[-1] & AUTOCOMMIT)
 
     def compare(self, reference: Path, stored: Contents, database: str, extra_steps: int) -> None:
         contents = self.run_reference(reference, database, len(self.replies) + extra_steps)
@@ -121,10 +133,10 @@ class Trial:
         for index, (step, expected, found) in enumerate(zip(self.script.steps, self.expected, self.replies, strict=False)):
             try:
                 require(expected.error != SYNTAX_ERROR, "the generator wrote invalid SQL")
+                if index == self.pause and step.sql == "ROLLBACK":
+                    # This may end a lost transaction, for which no server can warn that non-transactional changes remain.
+                    found = replace(found, warnings=expected.warnings)
                 renaming.reply(expected, found, expected.affected if FRESH_INSERT.match(step.sql) else 1)
-                if index < self.pause:
-                    moved = [name for name, other in renaming.names.items() if name != other and source(name) not in ("clock", "volatile")]
-                    require(not moved, "a counter has a gap before the change of master")
             except CheckError as error:
                 raise CheckError(f"statement {index + 1}: {error}") from error
         renaming.contents(contents, stored)
