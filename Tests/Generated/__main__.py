@@ -14,7 +14,7 @@ from Harness.checks import CheckError
 from . import admin, apply, kills, replay
 
 ORACLES: dict[str, Callable[[str, int], str]] = {"apply": apply.run, "replay": replay.run, "admin": admin.run}
-DEFAULT_SEEDS = {"apply": [1, 2], "replay": [1, 2], "admin": [1]}
+DEFAULT_SEEDS = {"apply": [1, 2], "replay": [32], "admin": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -57,8 +57,8 @@ class Round:
     def __init__(self, bed: Testbed, control: StockReplica, seed: int, number: int) -> None:
         self.bed, self.control, self.database = bed, control, f"apply{number}"
         self.dice = Random(f"apply {seed} {number}")
-        # The last round is plain, so that nothing in it prevents merging.
-        self.profile = Profile(is_plain=number == ROUNDS - 1)
+        # The last round is plain, so that nothing in it prevents merging. The first has little besides cascades, for the same reason.
+        self.profile = Profile(is_relational=number == 0, is_plain=number == ROUNDS - 1)
         self.schema = SchemaGenerator(self.dice, self.profile).generate()
         self.master, self.delayed = bed.master(), bed.slaves()[number % 2]
         self.history: list[str] = []

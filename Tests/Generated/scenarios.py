@@ -175,7 +175,7 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode history": subcommand("history"),
     "ddbnode settings": subcommand("settings"),
     "ddbnode verify": subcommand("verify"),
-    "ddbnode token": subcommand("token list"),
+    "ddbnode token": lambda o: f"exit {o.program('token', 'create', o.master.data).returncode}, {o.command('token list')}",
     "ddbnode import": subcommand("import status", codes=(0, 1)),
     "ddbnode promote": subcommand("promote", "--yes", codes=(1,)),
     "ddbnode backup": Operator.backup,

@@ -31,6 +31,8 @@ class Profile:
     tables: tuple[int, int] = (3, 5)
     # Only plain tables, and BEGIN, INSERT, UPDATE, DELETE, SELECT and COMMIT.
     is_plain: bool = False
+    # Only tables with keys, most of them with foreign keys and with indexes that a cascade must maintain.
+    is_relational: bool = False
     # A slave accepts every statement, and the results depend on nothing but the session's statements and the counters.
     is_comparable: bool = False
     # MyISAM and Aria tables are not crash-safe, so a test that kills databases at any moment leaves them out.
@@ -123,8 +125,9 @@ class SchemaGenerator:
             self.add_table(number)
         return self.schema
 
-    def chance(self, probability: float) -> bool:
+    def chance(self, probability: float, if_relational: float = 0) -> bool:
         """Decides on a feature, which a plain schema never has."""
+        probability = if_relational if self.profile.is_relational else probability
         return self.dice.random() < probability and not self.profile.is_plain
 
     def allows(self, name: str) -> bool:
@@ -140,7 +143,8 @@ class SchemaGenerator:
             self.schema.statements.append(ddl.format(engine=engine, cache=cache, first=f"{self.prefix}0"))
 
     def add_table(self, number: int) -> None:
-        key = self.dice.choice([Key.AUTO_INCREMENT] * 4 + [Key.NATURAL] + ([] if self.profile.is_plain else [Key.SEQUENCE, Key.NONE, Key.NONE]))
+        unusual = [] if self.profile.is_plain or self.profile.is_relational else [Key.SEQUENCE, Key.NONE, Key.NONE]
+        key = self.dice.choice([Key.AUTO_INCREMENT] * 4 + [Key.NATURAL] + unusual)
         table = Table(f"{self.prefix}{number}", key, (number + 1) * RANGE, is_versioned=self.chance(0.15), is_partitioned=self.chance(0.15))
         parts = self.columns(table) + self.keys(table)
         options = f" AUTO_INCREMENT={table.base + 1}" if key is Key.AUTO_INCREMENT else ""
@@ -165,7 +169,7 @@ class SchemaGenerator:
             self.need("numbers")
         base = [f"id BIGINT{identity.get(table.key, '')}", "k INT NOT NULL", "v INT", "s TEXT", "parent BIGINT",
                 "ref BIGINT" + (" DEFAULT NEXTVAL(numbers)" if draws else ""), "note VARCHAR(60)", "ts TIMESTAMP NULL"]
-        return base + [column for probability, column in COLUMNS if self.chance(probability)]
+        return base + [column for probability, column in COLUMNS if self.chance(probability, if_relational=2 * probability * ("KEY" in column))]
 
     def keys(self, table: Table) -> list[str]:
         keys = []
@@ -177,11 +181,11 @@ class SchemaGenerator:
             return keys
         if self.chance(0.15):
             keys.append("UNIQUE (s)")
-        if self.chance(0.25):
+        if self.chance(0.25, if_relational=0.5):
             table.has_fulltext = True
             keys.append("FULLTEXT words (s)")
         parents = [other for other in self.schema.tables if other.key is not Key.NONE and not other.is_partitioned]
-        if parents and self.chance(self.foreign_key_chance):
+        if parents and self.chance(self.foreign_key_chance, if_relational=1):
             on_delete, on_update = (self.dice.choice(["CASCADE"] * 4 + ["SET NULL", "RESTRICT"]) for _ in range(2))
             keys.append(f"FOREIGN KEY (parent) REFERENCES {self.dice.choice(parents).name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
         return keys

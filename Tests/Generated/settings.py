@@ -15,21 +15,29 @@ STATEMENTS = [
     "ALTER EVENT marks.daily DISABLE", "DROP EVENT marks.daily"]
 
 
+def assign(client: Client, values: list[tuple[str, str]]) -> dict[str, int]:
+    """Returns the error number for each variable. One statement sets many, because each commit takes time; a refused statement is halved."""
+    error = client.run("SET " + ", ".join(f"GLOBAL {name} = {value}" for name, value in values)).error
+    if error and len(values) > 1:
+        return assign(client, values[:len(values) // 2]) | assign(client, values[len(values) // 2:])
+    return {name: error for name, _ in values}
+
+
 def every_variable(operator: Operator) -> dict[str, str]:
     """Sets each global variable that the server lists as writable to its current value, and then removes the settings that this created."""
-    kinds = {}
+    values = []
     with connect(operator.master) as client, Client(database_socket(operator.master)) as database:
         for name, kind, value in database.rows("SELECT LOWER(variable_name), variable_type, global_value FROM information_schema.system_variables "
                                                "WHERE read_only = 'NO' AND variable_scope <> 'SESSION ONLY' ORDER BY 1"):
             is_number = "INT" in (kind or "") or kind == "DOUBLE"
             literal = "NULL" if value is None else value if is_number else "'" + value.replace("'", "''") + "'"
-            kinds[f"SET GLOBAL {name}"] = f"error {client.run(f'SET GLOBAL {name} = {literal}').error}"
+            values.append((name or "", literal))
+        errors = assign(client, values)
         listed = operator.master.run(".settings")
         require(len(listed) > 100, f".settings lists only {len(listed)} variables")
-        for name, *_ in listed:
-            client.rows(f"SET GLOBAL {name} = DEFAULT")
+        assign(client, [(name, "DEFAULT") for name, *_ in listed])
         require(not operator.master.run(".settings"), "DEFAULT did not remove every setting")
-    return kinds
+    return {f"SET GLOBAL {name}": f"error {error}" for name, error in errors.items()}
 
 
 def changed_values(operator: Operator) -> dict[str, str]:
