@@ -13,6 +13,7 @@ The default tiers:
   database  event loop, connector, journal, relay endpoint and private server, on real sockets and mariadbd processes
   cluster   whole clusters of real processes: replication, kills, the protocol
   faults    scripts/faults.sh, short: a cluster under faults, and a check of all that clients were told
+  generated scripts/generated.sh with its fixed seeds: generated schemas and workloads, judged against stock servers
 
 --all adds:
   long      the slower suites of cluster tests, such as snapshots, rebuilds, witnesses, failovers with a backlog, TLS, HTTP and the manual's examples;
@@ -151,6 +152,7 @@ part() {
         upgrade) report upgrade 4 ;;
         backup | migration) say "== $1"; DDBNODE=$root/.build/debug/ddbnode "scripts/$1.sh" ;;
         deployment) say "== deployment"; scripts/deployment.sh ;;
+        generated) report generated 6 ;;
         options) report options 1 ;;
         fuzz) say "== fuzz"; scripts/fuzz.sh --jobs $((3 * $(nproc))) ;;
         *) "$1" ;;
@@ -199,7 +201,7 @@ in_memory() {
 }
 
 cd "$root"
-default='lint pure database cluster faults'
+default='lint pure database cluster faults generated'
 all="$default long suite drivers capture benchmark upgrade options 11.8 release backup migration deployment watching fuzz"
 misused() { printf 'test.sh: %s\n\n' "$1" >&2; usage >&2; exit 2; }
 tiers= server=
@@ -224,7 +226,7 @@ if wants cluster; then parts+=("$server"cluster-{2,1}); fi
 if wants pure; then parts+=(pure); fi
 if wants database; then parts+=("$server"database); fi
 if wants cluster; then parts+=("$server"cluster-3); fi
-for name in faults upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
+for name in generated faults upgrade options drivers suite benchmark capture; do ! wants $name || parts+=("$name"); done
 if wants 11.8; then parts+=(11.8-cluster-{1,2,3} 11.8-database); fi
 if wants release; then parts+=(release-{1,2,3}); fi
 # Consoles are tested in a terminal, and systemd says what it thinks of the service.
