@@ -14,7 +14,9 @@ from Harness.checks import CheckError
 from . import admin, apply, kills, replay
 
 ORACLES: dict[str, Callable[[str, int], str]] = {"apply": apply.run, "replay": replay.run, "admin": admin.run}
-DEFAULT_SEEDS = {"apply": [1, 2], "replay": [32], "admin": [1]}
+# In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), an upsert that is
+# replayed onto other rows (replay 32), and a GTID with a slave's server ID (admin 1). After changing the generator, check that they still do.
+DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1]}
 
 
 def parse_arguments() -> argparse.Namespace:
