@@ -82,7 +82,7 @@ def named(name: str, command: Callable[[Operator], str], operator: Operator) -> 
 def require_equal_data(bed: Testbed) -> None:
     def check() -> bool:
         for database in COMPARED:
-            expected, *copies = (contents_at(database_socket(node), database) for node in [bed.master(), *bed.slaves()])
+            expected, *copies = (contents_at(database_socket(node), database, False) for node in [bed.master(), *bed.slaves()])
             for copy in copies:
                 require(not (wrong := differences(expected, copy)), f"a slave differs in {database}: " + "; ".join(wrong.values()))
         return True

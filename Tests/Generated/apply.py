@@ -16,7 +16,7 @@ from .contents import contents_at, differences
 from .control import StockReplica
 from .reduction import Turn, reduce
 from .schema import Profile, SchemaGenerator
-from .testbed import NOT_REPEATABLE, PATIENCE_SECONDS, SYNTAX_ERROR, Testbed, connect, create, database_socket, plain_server, testbed, write_mark
+from .testbed import NOT_REPEATABLE, PATIENCE_SECONDS, SYNTAX_ERROR, Testbed, connect, create, database_socket, testbed, write_mark
 from .workload import Channel, WorkloadGenerator
 
 ROUNDS, BLOCKS, SESSIONS = 7, 250, 3
@@ -113,6 +113,7 @@ class Round:
                         raise CheckError(f"{step}: {reply}")
 
     def compare(self) -> None:
+        verdict = self.control_verdict()
         expected = contents_at(database_socket(self.master), self.database)
         for slave in self.bed.slaves():
             def compare_slave(slave: Node = slave) -> dict[str, str]:
@@ -121,13 +122,34 @@ class Round:
             # A slave may drop a temporary index some time after it has applied the transaction.
             wait("the temporary index is dropped", lambda: "ddbnode_apply" not in str(compare_slave()), PATIENCE_SECONDS, 1)
             found = compare_slave()
+            if "numbers" in found and self.lags_like_control(slave):
+                del found["numbers"]
             self.suspects = list(found)
             role = "which had the backlog" if slave is self.delayed else "which had no backlog"
             require(not found, f"node {slave.number}, {role}, differs from the master: " + "; ".join(found.values()))
-        if verdict := self.control_verdict():
+        if verdict:
             self.counts["control"] += 1
-            print(f"  note on {self.database}: the slaves are right, but the stock replica is not: {verdict[:300]}", flush=True)
-            self.control.skip_to_end()
+            print(f"  note on {self.database}: the stock replica differs from the master: {verdict[:160]}", flush=True)
+            self.control.recover()
+
+    def drawing_columns(self) -> list[tuple[str, str]]:
+        """The tables and columns whose default draws from the sequence `numbers`."""
+        return [(table.name, column) for table in self.schema.tables for column in re.findall(r"(\w+) BIGINT[A-Z ]* NEXTVAL", table.definition)]
+
+    def lags_like_control(self, slave: Node) -> bool:
+        """MariaDB does not log a value that a default draws for a table with triggers or children. check_sequence() tests the consequence."""
+        if not self.drawing_columns():
+            return False
+        if self.control.stop_reason():
+            return True
+        return "numbers" not in differences(*(contents_at(socket, self.database) for socket in (self.control.socket, database_socket(slave))))
+
+    def check_sequence(self, master: Node) -> None:
+        """A new master must not hand out a value that a column has drawn and still holds."""
+        with connect(master, self.database) as client:
+            for table, column in self.drawing_columns():
+                drawn, stored = client.value("SELECT NEXTVAL(numbers)"), client.value(f"SELECT MAX({column}) FROM {table}")
+                require(int(drawn) > int(stored or 0), f"{self.database}: after a switchover, the sequence gave {drawn}, but {table} holds {stored}")
 
     def control_verdict(self) -> str:
         """How the stock replica differs from the master."""
@@ -154,13 +176,16 @@ class Round:
 
 def run(binary: str, seed: int) -> str:
     counts: Counter[str] = Counter()
-    with testbed(binary) as bed, plain_server(bed.cluster.home) as server:
+    with testbed(binary) as bed:
         master = bed.master()
-        control = StockReplica(server, master.mysql_port, "app", database_socket(master))
-        for number in range(ROUNDS):
-            current = Round(bed, control, seed, number)
-            current.run()
-            counts += current.counts
+        with StockReplica(bed.cluster.home, master.mysql_port, "app", database_socket(master)) as control:
+            rounds = [Round(bed, control, seed, number) for number in range(ROUNDS)]
+            for current in rounds:
+                current.run()
+                counts += current.counts
         bed.cluster.wait_until_well()
+        master.run(".switchover")
+        for current in rounds:
+            current.check_sequence(bed.master())
     return (f"{counts['succeeded']} statements succeeded and {counts['failed']} failed; the node refused {counts['refused']} as nondeterministic; "
             f"{merging(counts)}; the stock replica agreed in {ROUNDS - counts['control']} of {ROUNDS} rounds")

@@ -39,9 +39,9 @@ def read_contents(client: Client, database: str, with_sequences: bool = True) ->
     return contents
 
 
-def contents_at(socket: Path, database: str) -> Contents:
+def contents_at(socket: Path, database: str, with_sequences: bool = True) -> Contents:
     with Client(socket) as client:
-        return read_contents(client, database)
+        return read_contents(client, database, with_sequences)
 
 
 def query(table: str, definition: str) -> str:

@@ -71,7 +71,8 @@ def compare(homes: list[Path], databases: list[str]) -> None:
 
     def check() -> bool:
         for database in databases:
-            first, *others = (contents_at(socket, database) for socket in sockets)
+            # MariaDB does not log every value that a column default draws, so the state of a sequence may differ.
+            first, *others = (contents_at(socket, database, with_sequences=False) for socket in sockets)
             for home, other in zip(homes[1:], others, strict=True):
                 wrong = differences(first, other)
                 require(not wrong, f"in {database}, {home.name} differs from {homes[0].name}: " + "; ".join(wrong.values()))

@@ -48,10 +48,10 @@ class Reducer:
     def replace_servers(self) -> None:
         self.servers.close()
         home = Path(self.servers.enter_context(tempfile.TemporaryDirectory(dir=self.home)))
-        self.master, replica = (self.servers.enter_context(plain_server(home, server_id)) for server_id in (1, 2))
+        self.master = self.servers.enter_context(plain_server(home))
         with Client(self.master) as client:
-            self.replica = StockReplica(replica, int(client.value("SELECT @@port")), "root", self.master)
             create_marks(client)
+            self.replica = self.servers.enter_context(StockReplica(home, int(client.value("SELECT @@port")), "root", self.master))
 
     def fails(self, schema: list[str], turns: list[Turn]) -> bool:
         if time.monotonic() > self.deadline:
@@ -83,10 +83,8 @@ class Reducer:
             roll_back_prepared(other)
             found = self.replica.differences(database, write_mark(other))
             other.run(f"DROP DATABASE {database}")
-        if "crashed" in found.get("", ""):
-            self.replace_servers()
-        elif "" in found:
-            self.replica.skip_to_end()
+        if "" in found:
+            self.replica.recover()
         return found
 
 

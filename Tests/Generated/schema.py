@@ -50,6 +50,7 @@ class Table:
     is_partitioned: bool = False
     has_fulltext: bool = False
     has_view: bool = False
+    is_changed_by_trigger: bool = False
 
 
 @dataclass
@@ -202,4 +203,5 @@ class SchemaGenerator:
         triggers = [trigger for trigger in TRIGGERS if self.allows(trigger[0])]
         for number, (needs, event, body) in enumerate(self.dice.sample(triggers, self.dice.randint(1, 2)) if self.chance(0.35) else []):
             self.need(needs)
+            table.is_changed_by_trigger |= event == "BEFORE UPDATE"
             self.schema.statements.append(f"CREATE TRIGGER {table.name}_trigger{number} {event} ON {table.name} FOR EACH ROW {body}")

@@ -144,7 +144,11 @@ class StatementGenerator:
         return f"UPDATE {table.name} SET {change} WHERE {self.dice.choice(['id', 'k'])} = {self.key()} ORDER BY k, v"
 
     def joined_update(self, table: Table) -> str:
-        return f"UPDATE {table.name} a JOIN {self.table().name} b ON b.k = a.k + 1 SET a.v = (a.v + 1) % 1000 WHERE a.k <= {self.key()}"
+        join = f" JOIN {self.table().name} b ON b.k = a.k + 1"
+        # In a multi-table UPDATE, MariaDB computes generated columns before the trigger has run, so the master itself stores a wrong value.
+        if table.is_changed_by_trigger and " AS (" in table.definition:
+            join = ""
+        return f"UPDATE {table.name} a{join} SET a.v = (a.v + 1) % 1000 WHERE a.k <= {self.key()}"
 
     def delete(self, table: Table) -> str:
         return f"DELETE FROM {table.name} WHERE {self.dice.choice(['id', 'k'])} = {self.key()} ORDER BY k, v{self.returning()}"
