@@ -16,6 +16,7 @@ from .workload import Channel, Step
 
 # The node closes the connection after these errors. The outcome of a statement that was in flight is then unknown.
 FATAL = {1927, CONNECTION_LOST}
+DIAGNOSTICS_GONE = 1105
 # A session that is alone in its database never gets these errors from one server.
 INTERRUPTIONS = {1205, 1213, *FATAL}
 # The node's own errors begin with a code.
@@ -42,6 +43,9 @@ def check_status_flags(client: Client, failure: Reply) -> None:
         return require(failure.error in FATAL, f"the connection was closed after {failure}")
     require(not ping.error, f"a ping after the error got {ping}")
     state = client.run("SELECT @@in_transaction")
+    if state.error in FATAL and failure.error == DIAGNOSTICS_GONE:
+        # The refused statement never reached the master, so the next one is the first to report state that cannot move.
+        return None
     is_flagged = bool(ping.status & IN_TRANS)
     if state.error:
         # A driver skips ROLLBACK if the flag is clear, and its session would then refuse statements forever.
