@@ -117,7 +117,7 @@ let product: [Target] = [
         "Sources/Control/ConsistencyCheck",
         [
             "AdminAPI", "ClusterModel", "Consensus", "DataDirectory", "Digests", "EventLoop", "LocalDatabase", "MariaDBConnector", "NodeConfig",
-            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SystemIO", "TableChecksums",
+            "NodeCore", "NodeLogging", "PeerProtocol", "PeerTransport", "Replication", "SystemIO", "TableChecksums", "Telemetry",
         ]),
     pure("Sources/Control/TableChecksums", ["ClusterModel"]),
     pure("Sources/Control/Telemetry", ["ClusterModel", "Consensus", "TextProtocol"]),

@@ -71,6 +71,7 @@ struct DDBNode: ParsableCommand {
                 name: "Maintenance",
                 subcommands: [
                     SwitchoverCommand.self, RestartCommand.self, RebuildCommand.self, RemoveCommand.self, PauseCommand.self, ResumeCommand.self,
+                    AcknowledgeCommand.self,
                     PromoteCommand.self,
                 ]),
         ])

@@ -86,6 +86,18 @@ struct ResumeCommand: ParsableCommand {
     func run() throws { try operation.run { _, _ in .resume } }
 }
 
+struct AcknowledgeCommand: ParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "acknowledge", abstract: "Clear the report that acknowledged writes were cut off.",
+        usage: "ddbnode acknowledge [<node>] [<options>]",
+        discussion: "The cluster is not healthy until an operator has run this. Recover what you need from the cut-off directories first.")
+
+    @OptionGroup var operation: OperationOptions
+
+    func validate() throws { if operation.target != nil { throw ValidationError("The command applies to all nodes, so it takes no ID.") } }
+    func run() throws { try operation.run { _, _ in .acknowledge } }
+}
+
 struct RemoveCommand: ParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "remove", abstract: "Remove a node from the cluster permanently.", usage: "ddbnode remove [<node>] <id> [<options>]",

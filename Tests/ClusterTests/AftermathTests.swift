@@ -86,7 +86,7 @@ extension WholeClusters {
             }
         }
 
-        @Test func `a master by force that wrote more than the others gives way, with one copy`() throws {
+        @Test func `a master by force that wrote, and purged its binlog, keeps its writes, and the others take one copy`() throws {
             try Cluster.run(["failover": #"{"mode": "automatic"}"#]) { cluster in
                 try fill(cluster)
                 try waitUntil("all vote") { try cluster.master.status("members") == "1=voter 2=voter 3=voter" }
@@ -96,7 +96,7 @@ extension WholeClusters {
                 try waitUntil("it is made master") { (try? forced.connect().run(".promote force").error == nil) ?? false }
                 try waitUntil("it takes writes") { (try? forced.connect().run("INSERT INTO d.t VALUES (100)").error == nil) ?? false }
                 for value in 101...120 { try forced.connect().ok("INSERT INTO d.t VALUES (\(value))") }
-                // Its journal can't be cut where the two logs part.
+                // Its binlog does not reach back to where the two logs part.
                 try forced.purgeBinlog()
                 try forced.connect().ok("INSERT INTO d.t VALUES (121)")
                 forced.kill()
@@ -105,10 +105,13 @@ extension WholeClusters {
                     others.contains { (try? $0.connect().run("INSERT INTO d.t VALUES (1)").error == nil) ?? false }
                 }
                 try forced.launch()
-                try waitUntil("it has what they have") { values(forced) == ["1"] }
+                for node in others {
+                    try waitUntil("\(node.name) has what the forced master has", within: 60) { values(node) == (100...121).map { "\($0)" } }
+                    let copies = node.logText.components(separatedBy: "taking a snapshot").count - 1
+                    #expect(copies <= 1, "\(copies) copies")
+                }
+                try forced.connect().ok(".acknowledge")
                 try waitUntil("it is well") { try forced.status("health").hasPrefix("All is well") }
-                let copies = forced.logText.components(separatedBy: "taking a snapshot").count - 1
-                #expect(copies <= 1, "\(copies) copies")
             }
         }
 
@@ -130,6 +133,7 @@ extension WholeClusters {
                 try cluster.slave(1).connect().ok("INSERT INTO d.t VALUES (10)")
                 try old.launch()
                 try waitUntil("it has what the master has") { values(old) == ["10"] }
+                #expect(try old.status("writes.cut_off").hasPrefix("after "), "its last writes were acknowledged without a copy")
             }
         }
 

@@ -31,6 +31,35 @@ extension WholeClusters {
             }
         }
 
+        @Test func `after a change of master, every write has the new master's server ID`() throws {
+            let schema = ["CREATE TABLE d.t (v INT PRIMARY KEY)", "CREATE TABLE d.m (v INT) ENGINE=MEMORY", "INSERT INTO d.m VALUES (1)"]
+            try Cluster.runWithSchema(schema) { cluster in
+                for (round, next) in [cluster.slave(1), cluster.slave(2), cluster.master].enumerated() {
+                    // These sessions hold connections that the node opened as a slave.
+                    let sessions = try ["SET lc_messages = 'de_DE'", "SELECT @v := 1", "START TRANSACTION READ ONLY"].map { sql in
+                        let session = try Driver(next)
+                        try session.run(sql)
+                        return session
+                    }
+                    try cluster.switchOver(to: next)
+                    for (number, session) in sessions.enumerated() {
+                        for sql in ["ROLLBACK", "SET SESSION TRANSACTION READ WRITE", "INSERT INTO d.t VALUES (\(10 * round + number))"] {
+                            _ = try? session.run(sql)
+                        }
+                    }
+                    let client = try Driver(next)
+                    for sql in [
+                        "SET GLOBAL long_query_time = \(round + 3)", "CREATE USER u\(round)", "FLUSH PRIVILEGES",
+                        "CREATE EVENT d.e\(round) ON SCHEDULE EVERY 1 DAY DISABLE DO DO 0",
+                    ] { try client.run(sql) }
+                    let writers = try next.root("SELECT @@gtid_binlog_state").split(separator: ",").compactMap { UInt32($0.split(separator: "-")[1]) }
+                    #expect(!writers.isEmpty && writers.allSatisfy { $0 < 0xffff_ff00 }, "\(writers)")
+                }
+                try cluster.requireSameEverywhere()
+                for node in cluster.nodes { #expect(!node.logText.contains("taking a snapshot"), "\(node.name)") }
+            }
+        }
+
         @Test func `a statement that has not run changes no cluster setting`() throws {
             try Cluster.withAccounts(slaves: 0, making: ["CREATE USER app@localhost IDENTIFIED BY 'p'"]) { cluster in
                 let (boss, app) = (try cluster.master.login("boss"), try Driver(cluster.master, user: "app", password: "p", flags: 1 << 16))

@@ -43,6 +43,23 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a slave with manual failover that alone has the last write hands its log over, and does not serve`() throws {
+            try run { cluster in
+                let (manual, other) = (cluster.slave(1), cluster.slave(2))
+                try manual.reload(["failover": #"{"mode": "manual", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#])
+                try waitUntil("it has reloaded") { try manual.status("failover").hasPrefix("manual") }
+                other.kill()
+                try cluster.master.connect().ok("INSERT INTO d.t VALUES (5)")
+                cluster.master.kill()
+                try other.launch()
+                try waitUntil("the other is master", within: 40) { cluster.leader === other }
+                #expect(try other.connect().rows("SELECT v FROM d.t") == ["5"])
+                #expect(manual.logText.contains("handing the log over") && !manual.logText.contains("serving as master"))
+                try other.connect().ok("INSERT INTO d.t VALUES (6)")
+                #expect(try manual.status("failover").hasPrefix("manual"))
+            }
+        }
+
         @Test func `where no slave can apply the last write the elected one says why, and the old master goes on`() throws {
             try run { cluster in
                 let old = cluster.master

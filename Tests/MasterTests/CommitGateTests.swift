@@ -36,7 +36,7 @@ import TextProtocol
         func closeForwardedSessions(_ id: NodeID) {}
         func replicateMemoryTables() {}
         func checkMasterFitness() {}
-        func giveWay(to rival: NodeID) {}
+        var verificationText: String { "" }
     }
 
     private struct Master {

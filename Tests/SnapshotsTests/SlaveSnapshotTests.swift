@@ -14,6 +14,7 @@ import TextProtocol
         var writtenPosition = Position.start
         var acknowledgedPosition = JournalMark.AcknowledgedLimit.upTo(.start)
         var knownNodes: [NodeStatus] = []
+        var hasRebuildTurn: Bool = true
         var masterAddress: NodeAddress? { nil }
         private(set) var calls: [String] = []
 
@@ -66,6 +67,20 @@ import TextProtocol
             #expect(try await onLoop { _ in !snapshot.begin(rebuild, why: "again") }, "one at a time")
             try await onLoop { _ in snapshot.cancelAutomaticRebuild() }
             #expect(!snapshot.isInProgress && slave.calls == ["resume"])
+        }
+    }
+
+    @Test func `an automatic rebuild waits for its turn, unless an operator insists`() async throws {
+        try await withSnapshot { snapshot, slave in
+            slave.hasRebuildTurn = false
+            #expect(try await onLoop { _ in snapshot.begin(SlaveSnapshot.Rebuild(floor: at(80), after: at(79)), why: "it can't apply") })
+            try await onLoop { _ in snapshot.tick() }
+            #expect(snapshot.rebuildRequest == .waiting && snapshot.progressDescription?.contains("waiting for its turn") == true)
+            try await onLoop { _ in
+                snapshot.skipWaiting()
+                snapshot.tick()
+            }
+            #expect(snapshot.rebuildRequest != .waiting && snapshot.isInProgress)
         }
     }
 

@@ -38,6 +38,6 @@ package import SystemIO
     func replicateMemoryTables()
     /// Checks whether this node's database is healthy enough for the node to remain master.
     func checkMasterFitness()
-    /// Steps down in favor of `rival`, which the other members follow as their master.
-    func giveWay(to rival: NodeID)
+    /// The record of verifications, which the slaves store for the next master.
+    var verificationText: String { get }
 }

@@ -11,8 +11,7 @@ extension MasterRole {
     /// Announces the leader to disconnected members, and removes those that are permanently gone.
     func checkAbsentMembers() {
         for member in membershipDriver.otherMembers where !slaves.contains(where: { $0.member?.id == member.id }) {
-            delegate.elections.announceLeadership(to: member.id, byForce: isOutnumbered)
-            checkForRivalMaster(member.id)
+            delegate.elections.announceLeadership(to: member.id)
             if isStale(member) { removeStaleMember(member) }
         }
     }

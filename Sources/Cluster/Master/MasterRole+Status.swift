@@ -34,6 +34,23 @@ extension MasterRole {
         return (versions + [.newestSupported]).min() ?? .oldestSupported
     }
 
+    /// The profiles of the connected slaves that hold data.
+    package var slaveProfiles: [NodeID: NodeProfile] {
+        Dictionary(slaves.compactMap { slave in slave.member.flatMap { member in slave.isWitness ? nil : slave.profile.map { (member.id, $0) } } }) {
+            $1
+        }
+    }
+
+    /// Release 0.2.0 takes snapshots without asking, so only its state shows one.
+    var rebuildRequests: [NodeID: RebuildTurns.Request] {
+        var requests: [NodeID: RebuildTurns.Request] = [:]
+        for slave in slaves {
+            guard let id = slave.member?.id else { continue }
+            requests[id] = slave.profile?.rebuildRequest ?? (slave.lastAck.state == .takingSnapshot ? .running : .idle)
+        }
+        return requests
+    }
+
     package var statusFields: [StatusField] {
         var fields = [
             StatusField("received", advertisedPosition), StatusField("committed", advertisedPosition), StatusField("applied", advertisedPosition),
@@ -84,13 +101,13 @@ extension MasterRole {
             }
             return slave.lagMs.flatMap { $0 > NodeStatus.healthyLagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
         }
-        guard list.isEmpty else { return "This master serves, but \(list.joined(separator: "; "))." }
         // Omit a slave's problem if the master has the same one, such as paused failover, so that it is reported only once.
         let reports = slaves.compactMap { slave in
             slave.member.flatMap { member in
                 slave.reportedProblem.flatMap { $0 == delegate.localProblem ? nil : "Node \(member.id) at \(member.address) reports: \($0)" }
             }
         }
+        guard list.isEmpty else { return (["This master serves, but \(list.joined(separator: "; "))."] + reports).joined(separator: " ") }
         return reports.isEmpty ? nil : (["This master serves."] + reports).joined(separator: " ")
     }
 }

@@ -31,7 +31,9 @@ import SystemIO
     let shipping: ShippingSchedule
     package private(set) lazy var inSyncTracker = InSyncTracker(self)
     package private(set) var takeover: TakeoverDriver?
-    var forcedLeadership = ForcedLeadership()
+    /// The end of the log when this node began to lead, or nil until that is known.
+    package private(set) var inheritedLogEnd: Position?
+    private var rebuildTurns = RebuildTurns()
     /// The journal during a takeover, when it holds transactions that the database has yet to apply. Nil otherwise.
     package var journal: Journal? { takeover?.replica.journal }
     /// The journal after the takeover, kept while slow slaves still read it.
@@ -70,6 +72,7 @@ import SystemIO
         positionPoll = PositionPoll(context.database, as: .master, idleMs: min(500, context.settings.replication.heartbeatMs))
         if let replica, let (machine, actions) = begun {
             takeover = TakeoverDriver(self, machine, actions, replica)
+            inheritedLogEnd = Position(machine.epochMarker)
             logHistory = replica.journal.history.ledByWriter(by: machine.epochMarker.serverID)
         }
         commitGate.onCommitPositionMoved = { [weak self] in self?.commitLimitMoved() }
@@ -169,6 +172,7 @@ import SystemIO
     }
 
     private func databaseIsUp(at position: Position, _ lastByWriter: [GTID], _ done: @escaping @LoopActor (String?) -> Void) {
+        inheritedLogEnd = inheritedLogEnd ?? position
         logHistory = LogHistory(state: lastByWriter.filter { $0.serverID < WriterID.firstNonMasterServerID }).ledByWriter(by: delegate.serverID)
         context.database.configureAsMaster(serverID: delegate.serverID) { [weak self] result in
             guard let self else { return }
@@ -257,6 +261,9 @@ import SystemIO
         membershipDriver.whenListCommitted { done($0 ? .success(found) : .failure(MembershipDriver.uncommittedRemovalError(id))) }
     }
 
+    /// Lets a node that a forced promotion excluded connect, now that it has joined this side.
+    package func endExclusion(of id: NodeID) { membershipDriver.endExclusion(of: id) }
+
     package func slaveLinkEnded(_ slave: SenderDriver) {
         delegate.preAuthLimiter.unregister(slave)
         slaves.removeAll { $0 === slave }
@@ -285,7 +292,9 @@ import SystemIO
         }
         checkQuorumReachable()
         inSyncTracker.updateInSyncSet()
-        let profile = NodeProfile(layout: context.clusterWideServerSettings, problem: delegate.clusterProblem, clusterVersion: clusterVersion)
+        var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: delegate.clusterProblem, clusterVersion: clusterVersion)
+        profile.rebuildTurn = rebuildTurns.assign(rebuildRequests, nowMs: EventLoop.nowMs())
+        profile.verification = delegate.verificationText
         for slave in slaves { slave.sendUpdate(profile) }
         sendHeartbeats()
         checkAbsentMembers()

@@ -49,6 +49,9 @@ package import SystemIO
     package func begin(marker: Position) throws(Problem) {
         guard let address = NodeAddress(context.advertisedAddress) else { throw .refused(.unwritable) }
         let own = Member(id: context.id, uuid: context.directory.state.uuid, address: address, kind: .voter)
+        if let list = context.membership.list.addingMissingSplit(master: context.id, nowUnixMs: Int(WallClock.unixTimeMs())) {
+            try storeOrResign { () throws(SystemError) in try delegate.storeMemberList(list) }
+        }
         let (begun, actions) = MemberChanges.start(
             own: own, epoch: delegate.elections.epoch, list: context.membership.list, rules: context.electionRules, marker: marker,
             othersMayElect: context.directory.state.othersMayElect)
@@ -126,6 +129,15 @@ package import SystemIO
             throw ReplyError(.unknownNode, "no node \(id) that could be removed; .nodes lists the slaves")
         } catch {
             throw ReplyError(.notReady, "the list of members can't be changed yet (\(error.explanation)), so nothing was changed; try again shortly")
+        }
+    }
+
+    /// A failure is not final, because the node repeats its answer to the next claim.
+    func endExclusion(of id: NodeID) {
+        do throws(Problem) {
+            try applyChange { changes, facts throws(MembershipRefusal) in ((), try changes.endExclusion(of: id, facts)) }
+        } catch {
+            context.log.warning("an excluded node can't be admitted yet", ["node": "\(id)", "why": error.explanation])
         }
     }
 

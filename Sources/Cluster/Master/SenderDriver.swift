@@ -182,6 +182,8 @@ package import Replication
 
     var slaveProtocolVersion: ProtocolVersion { machine.slaveVersion }
 
+    var profile: NodeProfile? { machine.slaveProfile }
+
     /// The health problem that the slave reported about itself, or nil if it has none.
     var reportedProblem: String? { machine.slaveProfile?.healthProblem }
 

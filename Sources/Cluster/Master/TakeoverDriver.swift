@@ -23,6 +23,8 @@ import SystemIO
     package let replica: Replica
     private let beganMs = EventLoop.nowMs()
     private var hasEnded = false
+    /// Set if this node was elected only to hand its log over. The takeover then never gets past shipping.
+    private var relay: LogRelay?
     /// The number of consecutive fitness checks at which the database was running and had more to apply than the epoch marker.
     private var checksWithBacklog = 0
     private static let fitnessCheckIntervalMs = 100
@@ -62,6 +64,11 @@ import SystemIO
         replica.onAppliedPositionMoved = { [weak self] in self?.appliedPositionMoved() }
         replica.onApplyingStarted = { $0(nil) }
         replica.isTakingOver = true
+        if context.isRelayingLog {
+            let elections: ElectionDriver = delegate.elections
+            relay = LogRelay(
+                to: elections.logRecipients, marker: Position(epochMarker), electionTimeoutMs: elections.electionTimeoutMs, nowMs: beganMs)
+        }
         perform(initialActions)
         master.commitGate.recordLocallyDurable(journal.durablePosition)
         watermarkMoved()
@@ -83,13 +90,32 @@ import SystemIO
             let isBehind = self.replica.isReconciled && self.context.appliedPosition.value.sequence + 1 < self.epochMarker.sequence
             self.checksWithBacklog = isBehind ? self.checksWithBacklog + 1 : 0
             if self.cannotServeReason != nil || self.hasBacklog { self.delegate.checkMasterFitness() }
+            self.continueRelay()
             self.scheduleFitnessCheck()
+        }
+    }
+
+    private func continueRelay() {
+        guard relay != nil, !hasEnded else { return }
+        let matched: [(NodeID, Position)] = master.slaves.filter(\.hasMatchingLog).compactMap { slave in
+            slave.member.map { ($0.id, slave.lastAck.received) }
+        }
+        switch relay?.ticked(received: Dictionary(matched, uniquingKeysWith: max), nowMs: EventLoop.nowMs()) {
+        case .offer(let id)?:
+            context.log.logAndAudit("handing the log over to a node that may be master", ["to": "\(id)"])
+            let heardMs: Int = delegate.elections.formerLeaderHeardMs
+            delegate.elections.handOver(to: id, waitedMs: heardMs == 0 ? 0 : EventLoop.nowMs() - heardMs, trouble: "its failover.mode is manual")
+        case .resign?: delegate.elections.resign(.noSuccessor)
+        case .wait?, nil: break
         }
     }
 
     package var state: MemberState { cannotServeReason == nil ? .takingOver : .applyFailed }
 
     package var healthMessage: String {
+        guard relay == nil else {
+            return "This node alone has the last writes, and its failover.mode is manual: it hands its log over to another node."
+        }
         guard let cannotServeReason else {
             let held = master.commitGate.quorumWatermark < Position(epochMarker)
             return held
@@ -103,7 +129,7 @@ import SystemIO
             + "and nothing that was acknowledged is lost."
     }
 
-    package func watermarkMoved() { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) }
+    package func watermarkMoved() { if relay == nil { perform(machine.watermarkMoved(to: master.commitGate.quorumWatermark)) } }
 
     private func appliedPositionMoved() { perform(machine.databaseApplied(to: context.appliedPosition.value)) }
 

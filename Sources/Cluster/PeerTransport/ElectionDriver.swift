@@ -45,6 +45,7 @@ package import Telemetry
     /// The last time that this node followed a leader or was one. Nil if that has not happened since its start.
     private var lastHadLeaderMs: Int?
     package private(set) var failoverTimer: FailoverTimer
+    private let startedAtMs: Int = EventLoop.nowMs()
     private var isStopped = false
     /// Whether the epoch and vote are on disk. Until they are, this node neither votes nor campaigns.
     private var isHardStateStored: Bool { context.directory.state.hardState == election.hardState }
@@ -65,6 +66,13 @@ package import Telemetry
     package var electionTimeoutMs: Int { election.electionTimeoutMs }
     /// The last time that this node heard from a leader other than the current one, or 0.
     package var formerLeaderHeardMs: Int { election.leader == lastHeardLeader ? earlierLeaderHeardMs : leaderLastHeardMs }
+
+    /// The last leader that this node followed, and the time since it last had a leader, or since it started.
+    package var lastLeader: (id: NodeID?, silentMs: Int) { (lastHeardLeader, EventLoop.nowMs() - (lastHadLeaderMs ?? startedAtMs)) }
+    package var hasMajorityContact: Bool { election.hasMajorityContact(context.membership.configuration, nowMs: EventLoop.nowMs()) }
+    /// See `Election.logRecipients`.
+    package var logRecipients: [NodeID] { election.logRecipients }
+    package var isOutbidding: Bool { election.isOutbidding(nowMs: EventLoop.nowMs()) }
 
     package func start() { scheduleTick() }
 
@@ -112,6 +120,7 @@ package import Telemetry
     package func recordHeartbeatReply(from id: NodeID, sentMs: Int) { election.recordHeartbeatAck(from: id, sentMs: sentMs) }
 
     package func observeEpoch(_ epoch: Epoch) { perform(election.observeEpoch(epoch, nowMs: EventLoop.nowMs())) }
+    package func outbid(_ epoch: Epoch) { perform(election.outbid(epoch, nowMs: EventLoop.nowMs())) }
     package func resign(_ why: StepDownReason) { perform(election.resign(why, nowMs: EventLoop.nowMs())) }
 
     /// Transfers leadership to node `id`. `waitedMs` and `trouble` go to that node's audit log; see `ElectionRequest.announceHandover`.
@@ -213,14 +222,22 @@ package import Telemetry
             guard let standing = delegate.voterState else { return }
             perform(election.received(vote, from: id, nowMs: EventLoop.nowMs(), standing: standing))
         case .memberList(let text): delegate.install(members: text)
-        case .peerStatus, .epoch, .inSyncRecord: break
+        case .peerStatus, .epoch, .inSyncRecord, .side, .verdict: break
         }
     }
 
     // MARK: Requests
 
-    /// Sends a request to another member. `done` receives the replies, or nil on failure.
+    /// Sends a request to another member. `done` receives the replies, or nil on failure. A node on the other side of a split counts as unreachable.
     package func sendRequest(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
+        guard !context.splitSide.excludes(id) else { return done(nil) }
+        sendRequestToAnySide(id, request) { [context] replies in
+            let side: SplitSide = context.splitSide
+            done(side.excludes(id) || replies?.memberList.flatMap(Membership.parse).map(side.isOutside) == true ? nil : replies)
+        }
+    }
+
+    package func sendRequestToAnySide(_ id: NodeID, _ request: ElectionRequest, done: @escaping @LoopActor ([ElectionReply]?) -> Void) {
         guard let line = peerClient(to: id) else { return done(nil) }
         line.sendRequest(.election(request), milliseconds: election.electionTimeoutMs) { [weak self] rows in
             if rows == nil, let self, self.leader != nil, let place = NodeAddress(line.address) { self.memberAddresses.discardGuess(id, at: place) }
@@ -255,16 +272,18 @@ package import Telemetry
     // MARK: Leading
 
     /// Announces this node's leadership to a member that has no link to it.
-    package func announceLeadership(to id: NodeID, byForce: Bool) {
-        sendRequest(id, .announceLeader(epoch, byForce: byForce)) { [weak self] replies in
+    package func announceLeadership(to id: NodeID) {
+        sendRequest(id, .announceLeader(epoch, byForce: false)) { [weak self] replies in
             guard let self else { return }
+            // The epoch of a side that has given way has no leader, so this node remains the one to elect.
+            if let epoch = replies?.epoch, epoch > self.epoch, replies?.side?.hasYielded == true { self.outbid(epoch) }
             if let epoch = replies?.epoch { return self.observeEpoch(epoch) }
             // A peer replies with its member list instead of an epoch if its list does not accept this node.
             if let text = replies?.memberList { self.sendMemberListIfNewer(text, of: id) }
         }
     }
 
-    /// Whether this node should ignore a master that was promoted by force, because the remaining nodes have a leader or are electing one.
+    /// Whether this node should ignore a forced master of release 0.2.0, because the remaining nodes have a leader or are electing one.
     private var ignoresForcedMaster: Bool {
         guard context.hasAutomaticFailover, !context.membership.list.isFromForcedPromotion else { return false }
         return leader != nil || lastHadLeaderMs.map { EventLoop.nowMs() - $0 < 5 * electionTimeoutMs } ?? false
@@ -287,6 +306,9 @@ package import Telemetry
         guard context.membership.list.acceptsPeer(id, uuid: uuid, own: context.id) else {
             return context.directory.state.yieldedToRival ? [] : [.memberList(context.membership.text)]
         }
+        // The peer may have joined this side since, in which case it answers this node's list with a newer one.
+        if context.splitSide.excludes(id), ask != .peerStatus { return [.memberList(context.membership.text)] }
+        let side: ElectionReply = .side(hasYielded: context.directory.state.yieldedToRival, undone: context.directory.state.undonePromotion)
         let now = EventLoop.nowMs()
         switch ask {
         case .vote(let request):
@@ -300,11 +322,9 @@ package import Telemetry
             return []
         case .announceLeader(let epoch, let byForce):
             if byForce, leader != id, ignoresForcedMaster { return [] }
-            // A master promoted by force ignores a rival's announcement. `ForcedLeadership` decides when it must step down.
-            if !byForce, epoch <= election.epoch, leader != nil, context.membership.list.isFromForcedPromotion { return [] }
             if epoch >= election.epoch { perform(election.recordLeaderContact(id, epoch: epoch, nowMs: now)) }
-            return [.epoch(election.epoch)]
-        case .memberList: return []
+            return [.epoch(election.epoch), side]
+        case .memberList, .claim: return []
         case .storeInSyncRecord(let record):
             // The record comes from the leader of this epoch, or of a later one that this node has not heard of yet.
             perform(election.recordLeaderContact(id, epoch: record.epoch, nowMs: now))
@@ -314,7 +334,7 @@ package import Telemetry
             // The requester may have moved, and may not know the other members' addresses, so include the member list.
             let standing = PeerStatus(
                 id: context.id, epoch: election.epoch, leads: election.isLeader, follows: !election.isLeader && leader != nil, delegate.voterState)
-            return [.peerStatus(standing), .memberList(context.membership.text)]
+            return [.peerStatus(standing), .memberList(context.membership.text), side]
         }
     }
 }

@@ -1,3 +1,5 @@
+import ClusterModel
+
 /// The version of the protocol between nodes.
 ///
 /// A node states the range that it speaks in its hello, and a link uses the newest version that both ends have. A format that all members
@@ -50,6 +52,12 @@ package struct NodeProfile: Equatable, Sendable {
     package var healthProblem: String?
     /// Whether no client has read from this slave lately, so that it may receive the log in batches.
     package var hasNoReaders = false
+    /// A slave's place in the master's `RebuildTurns`, and the master's decision. Release 0.2.0 sends neither.
+    package var rebuildRequest: RebuildTurns.Request?, rebuildTurn: RebuildTurns.Turn?
+    /// From a master, its record of verifications. From a slave, the first of the differences that it knows of.
+    package var verification: String?
+    /// The number of snapshots that a slave has taken since it started.
+    package var snapshotCount: Int?
 
     package init(layout: [String: String] = [:], problem: String? = nil, clusterVersion: ProtocolVersion? = nil) {
         (self.sharedSettings, self.clusterVersion) = (layout, clusterVersion)
@@ -64,15 +72,21 @@ package struct NodeProfile: Equatable, Sendable {
             case "protocol.cluster": clusterVersion = UInt8(value).map(ProtocolVersion.init)
             case "problem": healthProblem = value
             case "readers": hasNoReaders = value == "none"
+            case "rebuild": rebuildRequest = RebuildTurns.Request(rawValue: value)
+            case "rebuild.turn": rebuildTurn = NodeID(value).map { .node($0) } ?? .nobody
+            case "verification": verification = value
+            case "snapshots": snapshotCount = Int(value)
             default: if name.hasPrefix(Self.sharedSettingPrefix) { sharedSettings[String(name.dropFirst(Self.sharedSettingPrefix.count))] = value }
             }
         }
     }
 
     var wireRows: [[String?]] {
+        let turn: String? = rebuildTurn.map { if case .node(let id) = $0 { "\(id)" } else { "-" } }
         let fixed: [[String?]] = [
             ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", healthProblem],
-            ["readers", hasNoReaders ? "none" : nil],
+            ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
+            ["snapshots", snapshotCount.map { "\($0)" }],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
     }

@@ -1,5 +1,6 @@
 import BinlogFormat
 package import ClusterModel
+import Consensus
 import DataDirectory
 import Digests
 package import EventLoop
@@ -294,6 +295,7 @@ import SystemIO
     // MARK: Joining
 
     private func handleJoinReply(_ id: NodeID, _ master: NodeID, _ epoch: Epoch) {
+        guard !context.splitSide.excludes(master) else { return dropAndReconnect("a forced promotion has excluded node \(master)") }
         guard epoch >= delegate.elections.epoch, epoch <= WriterID.epochMax else {
             return perform(
                 machine?.refuse(LinkRefusal(.laterEpoch, "node \(master) leads epoch \(epoch), and epoch \(delegate.elections.epoch) has begun"))
@@ -340,7 +342,6 @@ import SystemIO
     /// - Parameter isSound: false if a local problem is likely to drop the link again at once. The backoff is then not reset.
     package func startAcceptingEvents(isSound: Bool = true) {
         machine?.logsMatched()
-        delegate.logMatchedLeader()
         if isSound { backoffMs = Self.initialBackoffMs }
         state = .receiving
     }

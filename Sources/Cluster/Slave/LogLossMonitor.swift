@@ -1,17 +1,21 @@
 package import AdminAPI
 import ClusterModel
 package import Consensus
+import DataDirectory
 package import EventLoop
 import NodeCore
 package import NodeLogging
 import Replication
 import ReplicationLog
+import Snapshots
 
 /// Detects that the disk has lost log data which this node once acknowledged. Until the link has fetched that data again, the node cannot
 /// be elected, and it votes as if it still had the whole log.
 @LoopActor package final class LogLossMonitor {
     private unowned let slave: SlaveRole
     private var tailRecovery = LostTailRecovery()
+    /// A node that gave way after a split has dropped entries that it acknowledged, so it recovers in the same way.
+    private var splitRecovery = LostTailRecovery()
     private var isLossLogged = false
     private var isLoweringAcknowledged = false
 
@@ -27,10 +31,22 @@ import ReplicationLog
     /// Whether acknowledged data is missing. False while the end of the log is still unknown.
     package var lacksAcknowledgedData: Bool { replica.isLogEndKnown && LogEnd(replica.logEnd) < acknowledgedLogEnd }
 
-    package func linkEnded() { tailRecovery.linkEnded() }
+    package func linkEnded() {
+        tailRecovery.linkEnded()
+        splitRecovery.linkEnded()
+    }
+
+    private func checkRecoveryFromSplit() {
+        guard context.directory.state.yieldedToRival, case .receiving = slave.link.state, slave.link.hasHeartbeatOnLink,
+            let heartbeat = slave.link.lastHeartbeat, !slave.snapshot.isForced,
+            splitRecovery.hasRecovered(leaderEnd: heartbeat.position, epoch: slave.link.epoch, durable: journal.durablePosition)
+        else { return }
+        slave.delegate.caughtUpWithLeader()
+    }
 
     /// Re-evaluates the log after a heartbeat, or after progress in the journal or the database.
     package func checkForLoss() {
+        checkRecoveryFromSplit()
         guard lacksAcknowledgedData else { return logRecoveryIfNeeded() }
         if !isLossLogged, replica.isReconciled || replica.isAwaitingInDoubtOutcome {
             isLossLogged = true

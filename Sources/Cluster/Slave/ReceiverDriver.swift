@@ -9,6 +9,7 @@ package import NodeCore
 import NodeLogging
 package import Replication
 package import ReplicationLog
+import SystemIO
 import Telemetry
 
 /// A slave's end of the link to its master: appends the received events to the journal.
@@ -104,7 +105,13 @@ import Telemetry
         let epoch = link.epoch
         guard let leader = link.leader else { return }
         let current = link.channel
-        switch LogMatch(common: common, logEnd: journal.writtenPosition, applied: context.appliedPosition.value) {
+        // After a split, the database may still be applying entries that only the other side committed.
+        let committed: Position = context.directory.state.yieldedToRival ? slave.replica.highestApplicablePosition : .start
+        let match = LogMatch(common: common, logEnd: journal.writtenPosition, applied: max(context.appliedPosition.value, committed))
+        do throws(SystemError) { try raiseAlarmIfAcknowledged(match, after: common) } catch {
+            return link.dropAndReconnect("the node can't store that writes are cut off: \(error)")
+        }
+        switch match {
         case .same: startReceiving()
         case .diverged(let common, let applied):
             let why = "this node has applied \(applied), and its log diverges from the master's after \(common)"
@@ -136,6 +143,19 @@ import Telemetry
                 }
             }
         }
+    }
+
+    /// Applied entries were committed. Others can have been acknowledged only if commits wait for fewer nodes than an election needs.
+    private func raiseAlarmIfAcknowledged(_ match: LogMatch, after common: Position) throws(SystemError) {
+        // A node that gave way after a split has decided this already, with more knowledge.
+        guard !context.directory.state.yieldedToRival, journal.history.lastWrite(after: common.sequence, since: .first) != nil else { return }
+        let mayBeAcknowledged: Bool =
+            switch match {
+            case .same: false
+            case .cut: context.electionRules.mayLoseAcknowledgedWrites(context.membership.configuration)
+            case .diverged: context.hasAutomaticFailover || Epoch.first < link.epoch
+            }
+        if mayBeAcknowledged { try CutOffAlarm(context).raise(after: common, why: "the master of epoch \(link.epoch) lacks them") }
     }
 
     private func startReceiving() {

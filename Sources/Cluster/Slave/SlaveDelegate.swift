@@ -3,8 +3,9 @@ package import EventLoop
 import LocalDatabase
 package import NodeCore
 package import PeerTransport
-import Replication
+package import Replication
 package import Snapshots
+import Telemetry
 
 /// The services and callbacks that a slave or a witness needs from its node.
 @LoopActor package protocol SlaveDelegate: AnyObject {
@@ -17,11 +18,16 @@ package import Snapshots
     var masterDescription: String { get }
     /// This node's own problems, for the master's `health`; nil if it has none.
     var localProblem: String? { get }
+    var rebuildRequest: RebuildTurns.Request { get }
+    /// The nodes that a verification found to differ from the master.
+    var divergedNodes: Set<NodeID> { get }
+    /// The first of those differences, for the master to check again; nil if there are none.
+    var differencesText: String? { get }
 
     /// Installs a member list received over the leader's link.
     func install(members text: String, isFromMaster: Bool)
-    /// Called when this node's log has become a prefix of the leader's.
-    func logMatchedLeader()
+    /// Called when this node has the leader's log as it was when their link began.
+    func caughtUpWithLeader()
     /// Called when the master reports that this node was removed from the cluster.
     func removedFromCluster()
     /// Called when a master has admitted this node, which overrides an earlier removal.
@@ -42,6 +48,8 @@ extension SlaveDelegate {
     var nodeProfile: NodeProfile {
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: localProblem)
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet
+        (profile.rebuildRequest, profile.verification) = (rebuildRequest, differencesText)
+        profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         return profile
     }
 

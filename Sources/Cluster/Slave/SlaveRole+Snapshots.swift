@@ -44,7 +44,14 @@ extension SlaveRole: SnapshotJoiner {
     package var isLogEndKnown: Bool { replica.isLogEndKnown }
     package var writtenPosition: Position { journal.writtenPosition }
     package var acknowledgedPosition: JournalMark.AcknowledgedLimit { journal.acknowledgedLimit }
-    var knownNodes: [NodeStatus] { link.lastHeartbeat?.nodes ?? [] }
+    /// A slave that is known to differ from the master is no donor, because its snapshot would spread the difference.
+    var knownNodes: [NodeStatus] {
+        let diverged: Set<NodeID> = delegate.divergedNodes
+        return (link.lastHeartbeat?.nodes ?? []).filter { $0.role == .master || !diverged.contains($0.id) }
+    }
+    package var hasRebuildTurn: Bool {
+        link.isJoined && RebuildTurns.mayBegin(context.id, turn: link.masterProfile?.rebuildTurn, nodes: link.lastHeartbeat?.nodes ?? [])
+    }
     package var masterAddress: NodeAddress? { link.leaderAddress }
 
     func replaceDatabase(_ work: @escaping @Sendable () throws -> Void, done: @escaping @LoopActor @Sendable ((any Error)?) -> Void) {

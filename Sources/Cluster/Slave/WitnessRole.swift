@@ -57,6 +57,7 @@ import SystemIO
         switch action {
         case .resumeAt:
             link.startAcceptingEvents()
+            delegate.caughtUpWithLeader()
             context.log.notice("following the master as a witness", ["master": masterDescription])
             link.reportProgress()
         case .heartbeatReceived, .committed, .readAnswer, .binlogMissing, .format, .append, .dropOpenGroup: break  // a witness holds no log

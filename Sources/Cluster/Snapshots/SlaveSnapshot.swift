@@ -15,12 +15,14 @@ import SystemIO
 
 /// A slave's snapshot transfer: decides whether one is needed, retries until one is complete, and replaces the old files with the new ones.
 ///
-///     idle ──needed──► taking ──complete──► replacing ──started──► idle
-///                        ▲  └─failed─► next donor, or pausing ─┘
-///                                                    └─start fails─► old files restored
+///     idle ──needed──► queued ──its turn──► taking ──complete──► replacing ──started──► idle
+///                        ▲                    │                     └─start fails─► old files restored
+///                        └───── pausing ◄─────┘ every donor failed
 @LoopActor package final class SlaveSnapshot {
     private enum State {
         case idle
+        /// Waiting for the turn among the cluster's automatic rebuilds. `why` is the reason to record, or nil for a retry.
+        case queued(why: String?)
         case taking(SnapshotFetch)
         /// The last attempt failed, and the next waits for the backoff.
         case pausing(why: String)
@@ -62,7 +64,11 @@ import SystemIO
     private var rebuild: Rebuild?
     /// Called when a rebuild has ended. `isInUse` is true if the database now runs on the snapshot.
     package var onRebuildEnded: (@LoopActor (_ rebuild: Rebuild, _ isInUse: Bool) -> Void)?
-    private var state = State.idle
+    /// Whether an operator has requested the snapshot, so that it waits for no turn.
+    private var isRequested: Bool = false
+    /// Whether the snapshot is this node's first data. Such a node serves nothing yet, so it neither needs a turn nor delays another node.
+    private var isFirstCopy: Bool = false
+    private var state = State.idle { didSet { if case .idle = state { (isRequested, isFirstCopy) = (false, false) } } }
     private var backoffMs = SlaveSnapshot.initialBackoffMs
     private var retryTimer: TimerID?
     private var earliestStartMs = 0
@@ -83,11 +89,19 @@ import SystemIO
 
     package var isInProgress: Bool { if case .idle = state { false } else { true } }
 
+    package var rebuildRequest: RebuildTurns.Request {
+        switch state {
+        case .idle, .pausing: .idle
+        case .queued: .waiting
+        case .taking, .replacing: isFirstCopy ? .idle : .running
+        }
+    }
+
     /// Whether the node's log stays valid and can keep growing in the current state, even if its database is about to be replaced.
     package var hasConsistentLog: Bool {
         switch state {
         case .idle: true
-        case .taking, .pausing: rebuild != nil && slave.isLogEndKnown
+        case .queued, .taking, .pausing: rebuild != nil && slave.isLogEndKnown
         case .replacing: false
         }
     }
@@ -96,6 +110,7 @@ import SystemIO
     package var progressDescription: String? {
         switch state {
         case .idle: nil
+        case .queued: "waiting for its turn, because automatic rebuilds run one at a time"
         case .taking(let taking): taking.progressDescription
         case .pausing(let why): "trying again soon: \(why)"
         case .replacing(let position) where usesLogicalRestore: "loading the snapshot of \(position) into the database"
@@ -139,7 +154,7 @@ import SystemIO
         guard rebuild?.after != nil else { return }
         switch state {
         case .taking(let taking): taking.stop()
-        case .pausing: context.loop.cancel(retryTimer)
+        case .queued, .pausing: context.loop.cancel(retryTimer)
         case .idle, .replacing: return
         }
         context.log.notice("the database applies again, so no snapshot is taken")
@@ -147,8 +162,8 @@ import SystemIO
         slave.resumeLink()
     }
 
-    /// Clears the retry delay at an operator's request.
-    package func clearRetryDelay() { earliestStartMs = 0 }
+    /// Lets the next or the queued snapshot begin without a retry delay or a turn, at an operator's request.
+    package func skipWaiting() { (earliestStartMs, isRequested) = (0, true) }
 
     /// Decides whether to take a snapshot. Call when the master reports its position, or reports that it cannot send the next transaction.
     package func beginIfNeeded(_ facts: SnapshotPolicy.Inputs) {
@@ -156,7 +171,9 @@ import SystemIO
         switch SnapshotPolicy(replaysMax: context.settings.replication.snapshotAfterTransactions).decide(facts) {
         case .replay: if EventLoop.nowMs() >= earliestStartMs { failureReason = nil }
         case .needsOperator(let why): failureReason = "a snapshot would lose what only this node has: \(why)"
-        case .snapshot(let why): begin(why)
+        case .snapshot(let why):
+            isFirstCopy = facts.journalEnd == .start && facts.appliedPosition == .start
+            begin(why)
         }
     }
 
@@ -176,8 +193,14 @@ import SystemIO
         }
     }
 
-    private func start(_ why: String) {
-        auditTrail.recordStart(why)
+    private func start(_ why: String?) {
+        state = .queued(why: why)
+        fetchIfItsTurn()
+    }
+
+    private func fetchIfItsTurn() {
+        guard case .queued(let why) = state, isRequested || isFirstCopy || slave.hasRebuildTurn else { return }
+        if let why { auditTrail.recordStart(why) }
         // In a rebuild with a known log, keep receiving, so that this node's acknowledgements still count.
         if rebuild == nil || !slave.isLogEndKnown { slave.suspendLink() }
         chooseDonorsAndFetch()
@@ -232,7 +255,7 @@ import SystemIO
     private func scheduleRetry(_ why: String) {
         auditTrail.recordFailedAttempt(why, retryMs: backoffMs)
         state = .pausing(why: why)
-        retryTimer = context.loop.after(milliseconds: backoffMs) { [weak self] in self?.chooseDonorsAndFetch() }
+        retryTimer = context.loop.after(milliseconds: backoffMs) { [weak self] in self?.start(nil) }
         backoffMs = min(backoffMs * 2, Self.backoffMsMax)
     }
 
@@ -382,7 +405,7 @@ import SystemIO
 
     // MARK: Timer
 
-    package func tick() { if case .taking(let taking) = state { taking.tick() } }
+    package func tick() { if case .taking(let taking) = state { taking.tick() } else { fetchIfItsTurn() } }
 
     package func stop() {
         isStopped = true

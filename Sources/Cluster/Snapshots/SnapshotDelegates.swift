@@ -31,6 +31,8 @@ package import ReplicationLog
     /// The nodes as the master last reported them.
     var knownNodes: [NodeStatus] { get }
     var masterAddress: NodeAddress? { get }
+    /// Whether the master lets this slave begin an automatic rebuild now.
+    var hasRebuildTurn: Bool { get }
     func suspendLink()
     func resumeLink()
     /// Stops the private database, runs `work` on its files, and restarts it. `done` receives the error from `work`, if any.

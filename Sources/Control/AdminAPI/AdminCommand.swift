@@ -24,6 +24,8 @@ package enum AdminCommand: Equatable, Sendable {
     /// Pauses automatic failover on all nodes.
     case pause
     case resume
+    /// Clears every node's report that acknowledged writes were cut off.
+    case acknowledge
     case reload
     case restart
     case shutdown
@@ -54,7 +56,8 @@ package enum AdminCommand: Equatable, Sendable {
         case .listTokens: ".token list"
         case .backup(let action, let message): ".backup \(action.rawValue) \(message)"
         case .importing(let action, let message): ".import \(action.rawValue) \(message)"
-        case .remove, .rebuild, .promote, .switchover, .pause, .resume, .reload, .restart, .shutdown, .revokeToken: auditText.map { "." + $0 }
+        case .remove, .rebuild, .promote, .switchover, .pause, .resume, .acknowledge, .reload, .restart, .shutdown, .revokeToken:
+            auditText.map { "." + $0 }
         case .nodes, .events, .digests, .sessions, .verify, .overview, .history, .createToken, .redeemToken, .relayed: nil
         }
     }
@@ -76,6 +79,7 @@ package enum AdminCommand: Equatable, Sendable {
         case .switchover(let id): id.map { "switchover \($0)" } ?? "switchover"
         case .pause: "pause"
         case .resume: "resume"
+        case .acknowledge: "acknowledge"
         case .reload: "reload"
         case .restart: "restart"
         case .shutdown: "shutdown"
@@ -86,7 +90,7 @@ package enum AdminCommand: Equatable, Sendable {
     package var requiresDatabase: Bool {
         switch self {
         case .verify, .promote, .rebuild, .pause, .resume, .digests, .sessions, .settings, .importing, .backup: true
-        case .status, .nodes, .events, .remove, .switchover, .reload, .restart, .shutdown: false
+        case .status, .nodes, .events, .remove, .switchover, .acknowledge, .reload, .restart, .shutdown: false
         case .overview, .history, .inspect, .createToken, .listTokens, .revokeToken, .redeemToken, .relayed: false
         }
     }

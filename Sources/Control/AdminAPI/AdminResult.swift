@@ -9,6 +9,8 @@ package enum AdminResult: Sendable {
     case promoted(NodeID, Epoch, without: AbsentVoters?)
     case switchedOver(to: NodeID, NodeAddress, tookMs: Int)
     case failoverPaused(Bool)
+    /// The nodes whose report of cut-off writes was cleared, and those that did not answer.
+    case acknowledged([NodeID], unanswered: [NodeID])
     case reloaded(changed: [String], needRestart: [String])
     case restartBegun
     case shutdownBegun
@@ -50,6 +52,9 @@ package enum AdminResult: Sendable {
         case .switchedOver(let id, let address, let tookMs):
             return .fields([.number("master", UInt64(id.rawValue)), .text("address", address.description), .number("took_ms", UInt64(tookMs))])
         case .failoverPaused(let isPaused): return .fields([.text("failover", isPaused ? "paused" : "resumed")])
+        case .acknowledged(let cleared, let unanswered):
+            let lists: [String] = [cleared, unanswered].map { Self.commaSeparated($0.map { "\($0)" }) }
+            return .fields([.text("acknowledged", lists[0]), .text("unanswered", lists[1])])
         case .reloaded(let changed, let needRestart):
             return .fields([.text("changed", Self.commaSeparated(changed)), .text("need_restart", Self.commaSeparated(needRestart))])
         case .presented(let presentation): return presentation

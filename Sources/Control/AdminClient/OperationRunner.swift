@@ -96,6 +96,9 @@ package struct OperationRunner {
             }
             try restart(id, cluster)
         case .pause: try client.run(.pause, on: cluster.master?.id ?? cluster.reportedBy)
+        case .acknowledge:
+            let unanswered: String = try client.run(.acknowledge, on: cluster.reportedBy)["unanswered"] ?? "-"
+            if unanswered != "-" { terminal.warn("node \(unanswered) did not answer, and keeps its report if it has one") }
         case .resume: try client.run(.resume, on: cluster.master?.id ?? cluster.reportedBy)
         }
     }

@@ -3,10 +3,12 @@ package import ClusterModel
 import Consensus
 import DataDirectory
 package import EventLoop
+import NodeConfig
 package import NodeCore
 import NodeLogging
 import SystemIO
 package import TableChecksums
+package import Telemetry
 
 /// The services that verification needs from the node that it runs on.
 @LoopActor package protocol VerifyDelegate: AnyObject {
@@ -41,6 +43,11 @@ package import TableChecksums
     package private(set) var knownDifferences = KnownDifferences()
     private var differencesPath: String { context.directory.path + "/differences" }
 
+    package private(set) var record: VerifyRecord = VerifyRecord()
+    private var recordPath: String { context.directory.path + "/verified" }
+    /// Called when a run in the background is cancelled, before its state is dropped.
+    var onBackgroundRunCancelled: (@LoopActor (VerifyRun) -> Void)?
+
     package init(_ context: NodeContext, for host: any VerifyDelegate) {
         self.context = context
         self.delegate = host
@@ -52,6 +59,24 @@ package import TableChecksums
         } catch {
             context.log.warning("could not read the stored differences between nodes; run .verify again", ["why": "\(error)"])
         }
+        // Without a record, the next verification only comes sooner.
+        if case .checked(let text)? = try? TextFile.readChecksummed(recordPath) { record = VerifyRecord(text: text) ?? record }
+    }
+
+    func changeRecord(_ change: (inout VerifyRecord) -> Void) {
+        let before: VerifyRecord = record
+        change(&record)
+        guard record != before else { return }
+        do throws(SystemError) { try TextFile.replaceChecksummed(recordPath, with: record.text) } catch {
+            context.log.warning("could not store the record of verifications", ["why": "\(error)"])
+        }
+    }
+
+    /// Stores the master's record on a slave.
+    package func adoptRecord(_ text: String) { if let new = VerifyRecord(text: text), new.sinceMs > 0 { changeRecord { $0 = new } } }
+
+    func recordResult(_ summary: String, isComplete: Bool) {
+        changeRecord { $0.ended(summary: summary, isComplete: isComplete, nowMs: Int(WallClock.unixTimeMs())) }
     }
 
     package func storeDifferences(_ new: KnownDifferences) {
@@ -75,12 +100,30 @@ package import TableChecksums
 
     /// Starts a verification, or returns nil if one is already running. Calls `done` once, unless the run is cancelled.
     package func startRun(_ scope: VerifyScope, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
+        endBackgroundWork()
+        return startRun(.requested(scope), done: done)
+    }
+
+    /// Cancels the scheduled verification that this node coordinates or takes part in. The master continues it later.
+    package func endBackgroundWork() {
+        if let run = currentRun, run.selection.isBackground {
+            currentRun = nil
+            onBackgroundRunCancelled?(run)
+            run.cancel()
+        }
+        if worker?.isBackground == true { release(worker) }
+    }
+
+    /// Whether an operator's verification is running here or reading this node.
+    var isBusyForOperator: Bool { currentRun?.selection.isBackground == false || worker?.isBackground == false }
+
+    func startRun(_ selection: VerifySelection, done: @escaping @LoopActor (VerifyOutcome) -> Void) -> VerifyRun? {
         guard currentRun == nil else { return nil }
-        let run = VerifyRun(context, self, scope)
+        let run = VerifyRun(context, self, selection)
         self.currentRun = run
         run.begin { [self] outcome in
             self.currentRun = nil
-            lastRunSummary = outcome.summary
+            if !selection.isBackground { lastRunSummary = outcome.summary }
             done(outcome)
         }
         return run
@@ -94,9 +137,10 @@ package import TableChecksums
     }
 
     /// Returns a worker for this node's part in a verification, or nil if the node is taking part in another one or is stopping.
-    package func acquireWorker() -> VerifyWorker? {
+    package func acquireWorker(isBackground: Bool) -> VerifyWorker? {
+        if !isBackground { endBackgroundWork() }
         guard worker == nil, !context.isStopping else { return nil }
-        let worker = VerifyWorker(context, self)
+        let worker = VerifyWorker(context, self, isBackground: isBackground)
         self.worker = worker
         return worker
     }
@@ -113,7 +157,29 @@ package import TableChecksums
     package var statusFields: [StatusField] {
         var fields = (progressText ?? lastRunSummary).map { [StatusField("verify", $0)] } ?? []
         if worker != nil, currentRun == nil { fields.append(StatusField("verify.read_by", "another node, which compares this one with the master")) }
-        return fields
+        guard !context.isWitness else { return fields }
+        return fields + [StatusField("verify.last", lastResultText), StatusField("verify.next", nextRunText)]
+    }
+
+    private var lastResultText: String {
+        guard let summary = record.summary else { return "none" }
+        let result: String = differencesMessage != nil ? "differs" : record.wasComplete ? "same" : "incomplete"
+        return "\(result); the last full run ended at \(WallClock.iso8601Timestamp(UInt64(record.sinceMs))), \(summary)"
+    }
+
+    private var nextRunText: String {
+        guard let intervalMs = context.settings.verify.intervalMs else { return "off" }
+        if let table = record.resumesAt { return "continues at \(table)" }
+        return record.sinceMs == 0 ? "-" : WallClock.iso8601Timestamp(UInt64(record.dueAtMs(intervalMs: intervalMs)))
+    }
+
+    package var metrics: VerificationMetrics {
+        var metrics = VerificationMetrics()
+        (metrics.lastEndedAtMs, metrics.wasIncomplete) = (record.summary == nil ? 0 : record.sinceMs, !record.wasComplete)
+        if let intervalMs = context.settings.verify.intervalMs, context.membership.configuration.dataVoters.count > 1 {
+            metrics.isOverdue = record.isOverdue(intervalMs: intervalMs, nowMs: Int(WallClock.unixTimeMs()))
+        }
+        return metrics
     }
 
     package func stop() {

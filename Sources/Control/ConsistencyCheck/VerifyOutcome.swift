@@ -40,13 +40,16 @@ package struct VerifyOutcome {
     }
 
     /// Returns the known differences updated with this result. Entries for nodes and tables that were not compared are unchanged.
-    package func addingDifferences(to before: KnownDifferences, _ scope: VerifyScope) -> KnownDifferences {
+    ///
+    /// - Parameter isInScope: whether the verification was to compare the table, if it exists.
+    package func addingDifferences(to before: KnownDifferences, master: NodeID, isInScope: (TableName) -> Bool) -> KnownDifferences {
         var known = before
         let unverified = lines.filter { $0.state == .unverified }
         known.replaceEntries(
             { old in
-                (scope.database ?? old.name.database) == old.name.database && (scope.table == nil || scope.table == old.name.table)
-                    && !unverified.contains { $0.node == old.node && ($0.name ?? old.name) == old.name }
+                // A line for the master means that the run broke off. An entry for the master is settled only by all of its slaves.
+                isInScope(old.name)
+                    && !unverified.contains { ($0.node == old.node || $0.node == master || old.node == master) && ($0.name ?? old.name) == old.name }
             }, found: Set(lines.filter { $0.state == .differs }.compactMap { line in line.name.map { KnownDifferences.Difference(line.node, $0) } }))
         return known
     }

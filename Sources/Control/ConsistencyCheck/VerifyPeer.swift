@@ -15,7 +15,7 @@ import TableChecksums
         switch request {
         case .listNodes, .prepareSnapshot, .listTables, .readSchema, .pauseApplying, .snapshot, .snapshotAt, .endSnapshot, .findBoundary, .listRows:
             (ChecksumSQL.chunkTimeoutSeconds + 30) * 1000
-        case .storeDifferences: connectTimeoutMs
+        case .storeDifferences, .beginInBackground, .storeResult: connectTimeoutMs
         case .checksum(_, let range): ((range == .all ? ChecksumSQL.wholeTableTimeoutSeconds : ChecksumSQL.chunkTimeoutSeconds) + 30) * 1000
         }
     }

@@ -1,6 +1,7 @@
-package import ClusterModel
+import ClusterModel
 package import EventLoop
-package import NodeCore
+import NodeConfig
+import NodeCore
 import NodeLogging
 import TableChecksums
 
@@ -14,7 +15,10 @@ import TableChecksums
 
     private let context: NodeContext
     private unowned let verifier: Verifier
-    private let scope: VerifyScope
+    let selection: VerifySelection
+    private var scope: VerifyScope { selection.scope }
+    /// The tables that are not finished yet, or nil until they are listed.
+    private var unfinishedTables: Set<TableName>?
     private var snapshots: VerifySnapshots
     private var outcome = VerifyOutcome()
     private var completion: (@LoopActor (VerifyOutcome) -> Void)?
@@ -29,11 +33,18 @@ import TableChecksums
     private var tablesToRecheck: Set<TableName> = []
     private var chunkSize = ChunkSize()
 
-    package init(_ context: NodeContext, _ verifier: Verifier, _ scope: VerifyScope) {
+    init(_ context: NodeContext, _ verifier: Verifier, _ selection: VerifySelection) {
         self.context = context
         self.verifier = verifier
-        self.scope = scope
-        snapshots = VerifySnapshots(context, verifier)
+        self.selection = selection
+        snapshots = VerifySnapshots(context, verifier, isBackground: selection.isBackground)
+    }
+
+    /// The table at which a later run would continue, and whether a table or node before it was left uncompared.
+    var progress: (next: TableName, hasGaps: Bool)? {
+        unfinishedTables?.min().map {
+            ($0, outcome.lineCount(.unverified) > 0 || snapshots.dropReasonByNode.keys.contains { $0 != snapshots.masterID })
+        }
     }
 
     package func begin(_ done: @escaping @LoopActor (VerifyOutcome) -> Void) {
@@ -44,7 +55,14 @@ import TableChecksums
             for (id, why) in snapshots.dropReasonByNode {
                 outcome.lines.append(VerifyOutcome.Line(name: nil, node: id, rows: nil, state: .unverified, detail: why))
             }
-            if self.completion != nil, outcome.error == nil { await publishDifferences() }
+            outcome.position = snapshots.position
+            if self.completion != nil, outcome.error == nil {
+                await publishDifferences(isInScope: selection.contains)
+                if case .requested(.all) = selection {
+                    _ = await snapshots.sendToAll(
+                        [snapshots.masterID], .storeResult(summary: outcome.summary, isComplete: outcome.lineCount(.unverified) == 0))
+                }
+            }
             finish()
         }
     }
@@ -65,8 +83,9 @@ import TableChecksums
     }
 
     /// Sends the known differences to all participants, so that `health` reports them on any node.
-    private func publishDifferences() async {
-        verifier.storeDifferences(outcome.addingDifferences(to: verifier.knownDifferences, scope))
+    private func publishDifferences(isInScope: (TableName) -> Bool) async {
+        guard completion != nil else { return }
+        verifier.storeDifferences(outcome.addingDifferences(to: verifier.knownDifferences, master: snapshots.masterID, isInScope: isInScope))
         _ = await snapshots.sendToAll(
             ([snapshots.masterID] + snapshots.slaveIDs).filter { $0 != context.id }, .storeDifferences(verifier.knownDifferences))
     }
@@ -75,7 +94,6 @@ import TableChecksums
         snapshots.close()
         guard let completion else { return }
         self.completion = nil
-        outcome.position = snapshots.position
         context.log.logAndAudit("verified", ["result": outcome.summary, "took_ms": "\(EventLoop.nowMs() - startedAtMs)"], isUnprivileged: true)
         completion(outcome)
     }
@@ -92,11 +110,11 @@ import TableChecksums
             guard !snapshots.slaveIDs.isEmpty || !snapshots.dropReasonByNode.isEmpty else {
                 throw .failed("the cluster has no other node to compare with")
             }
-            var queue = try await fetchTableNames()
+            var queue = try await fetchTableNames().filter(selection.contains)
             guard !queue.isEmpty || (scope.database == nil && scope.table == nil) else {
                 throw .failed("no node has the requested database or table")
             }
-            totalTableCount = queue.count
+            (totalTableCount, unfinishedTables) = (queue.count, Set(queue))
             while !queue.isEmpty, completion != nil, !snapshots.slaveIDs.isEmpty {
                 try await snapshots.openSnapshots()
                 queue = try await compare(queue)
@@ -142,8 +160,12 @@ import TableChecksums
             if snapshots.isSnapshotExpired { return again + names[index...] }
             currentTableName = name.description
             logProgress()
+            let (lineCount, retryCount): (Int, Int) = (outcome.lines.count, again.count)
             do throws(VerifyError) {
                 if try await compare(name) { finishedTableCount += 1 } else { again.append(name) }
+            } catch .readTooLong {
+                finishedTableCount += 1
+                recordResult(name, snapshots.slaveIDs, nil, .unverified, VerifyError.readTooLong.explanation)
             } catch .failed(let why) {
                 finishedTableCount += 1
                 recordResult(name, snapshots.slaveIDs, nil, .unverified, why)
@@ -156,8 +178,19 @@ import TableChecksums
                     recordResult(name, snapshots.slaveIDs, nil, .unverified, VerifyError.schemaChanged(why).explanation)
                 }
             }
+            if again.count == retryCount, completion != nil { unfinishedTables?.remove(name) }
+            // A long run must not keep a difference to itself until it ends.
+            if outcome.lines[lineCount...].contains(where: { $0.state == .differs }) { await publishDifferences { _ in false } }
         }
         return again
+    }
+
+    /// An operator's run rests for as long as the nodes worked, up to one second. A scheduled run rests as `verify.loadPercent` says.
+    private func rest(afterWorkSince beganMs: Int) async {
+        let workMs: Int = EventLoop.nowMs() - beganMs
+        let percent: Int = context.settings.verify.loadPercent
+        await snapshots.sleep(
+            milliseconds: selection.isBackground ? VerifyPlanner.restMs(afterWorkMs: workMs, loadPercent: percent) : min(workMs, 1000))
     }
 
     private func logProgress() {
@@ -175,7 +208,9 @@ import TableChecksums
 
     /// Returns false if the table must be compared again in another snapshot.
     private func compare(_ name: TableName) async throws(VerifyError) -> Bool {
+        let beganMs: Int = EventLoop.nowMs()
         var definitions = try await SchemaComparison.read(name, snapshots)
+        if selection.isBackground { await rest(afterWorkSince: beganMs) }
         if !definitions.differenceByNode.isEmpty { definitions = try await SchemaComparison.confirmDifference(name, snapshots) }
         guard let shape = definitions.masterSchema else {
             recordResult(name, Array(definitions.differenceByNode.keys), nil, .differs, "it is here, and not on the master")
@@ -230,8 +265,7 @@ import TableChecksums
             }
             comparedRows += comparison.rowsCompared - asked
             logProgress()
-            // Throttle: pause for as long as the nodes worked, up to one second.
-            await snapshots.sleep(milliseconds: min(EventLoop.nowMs() - began, 1000))
+            await rest(afterWorkSince: began)
             if snapshots.isSnapshotExpired, action != .finished { try await renewSnapshot() }
         }
         throw .nodeLost("the verification was cancelled")
@@ -252,6 +286,7 @@ import TableChecksums
             case .success(let reply): found[id] = reply
             case .failure(let problem):
                 if case .schemaChanged = problem { throw problem }
+                if problem == .readTooLong { throw problem }
                 if id == snapshots.masterID {
                     guard case .failed(let why) = problem else { throw problem }
                     // The master cannot read the table, so no node can be compared.

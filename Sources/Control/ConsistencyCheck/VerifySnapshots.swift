@@ -7,6 +7,7 @@ import TableChecksums
 /// The nodes that take part in a verification. Keeps a consistent snapshot (an InnoDB read view) open on each of them at the same GTID.
 @LoopActor final class VerifySnapshots {
     private static let snapshotAttemptsMax = 10
+    private static let backgroundLifetimeMsMax: Int = 60_000
 
     private let context: NodeContext
     private unowned let verifier: Verifier
@@ -19,16 +20,20 @@ import TableChecksums
     package private(set) var position = Position.start
     private var snapshotOpenedAtMs = 0
     private var isClosed = false
+    private let isBackground: Bool
     private var pendingSleep: OneShotResult<Void>?
 
-    package init(_ context: NodeContext, _ verifier: Verifier) {
+    package init(_ context: NodeContext, _ verifier: Verifier, isBackground: Bool) {
+        self.isBackground = isBackground
         self.context = context
         self.verifier = verifier
         masterID = context.id
     }
 
     /// Whether the snapshot is too old and must be renewed. An open snapshot makes the database retain old versions of all changed rows.
-    var isSnapshotExpired: Bool { EventLoop.nowMs() - snapshotOpenedAtMs > context.settings.verify.readViewLifetimeMs }
+    var isSnapshotExpired: Bool {
+        EventLoop.nowMs() - snapshotOpenedAtMs > min(context.settings.verify.readViewLifetimeMs, isBackground ? Self.backgroundLifetimeMsMax : .max)
+    }
 
     // MARK: Participants
 
@@ -46,7 +51,12 @@ import TableChecksums
         } catch {
             throw .failed("the master, node \(masterID) at \(first.address): \(error.explanation)")
         }
+        let idle: [NodeStatus] = isBackground ? verifier.delegate.nodes().filter { !$0.state.isWorking } : []
         for (id, address) in nodes where id != masterID {
+            if let node = idle.first(where: { $0.id == id }) {
+                dropReasonByNode[id] = "it is \(node.state)"
+                continue
+            }
             do throws(VerifyError) {
                 try await addParticipant(id, address)
                 slaveIDs.append(id)
@@ -59,7 +69,7 @@ import TableChecksums
     private func addParticipant(_ id: NodeID, _ address: String) async throws(VerifyError) {
         guard !isClosed else { throw .nodeLost("the verification was cancelled") }
         if id == context.id {
-            guard let worker = verifier.acquireWorker() else { throw .busy }
+            guard let worker = verifier.acquireWorker(isBackground: isBackground) else { throw .busy }
             participants[id] = worker
             return
         }
@@ -67,8 +77,17 @@ import TableChecksums
         participants[id] = peer
         do throws(VerifyError) {
             try await peer.connect()
+            if isBackground { try await beginInBackground(on: peer) }
         } catch {
+            peer.close()
             participants[id] = nil
+            throw error
+        }
+    }
+
+    private func beginInBackground(on peer: VerifyPeer) async throws(VerifyError) {
+        do throws(VerifyError) { _ = try await peer.perform(.beginInBackground) } catch {
+            if case .failed = error { throw .failed("its release takes no part in scheduled verifications") }
             throw error
         }
     }

@@ -18,6 +18,8 @@ package import TableChecksums
 @LoopActor package final class VerifyWorker: VerifyParticipant {
     /// A paused slave resumes automatically if it does not receive the snapshot position within this time.
     private static let applyPauseTimeoutMs = 10_000
+    /// The same limit in a scheduled verification, which must not make clients' reads wait.
+    private static let backgroundPauseTimeoutMs: Int = 500
     /// The time allowed for a slave to reach the snapshot position.
     private static let catchUpTimeoutMs = 60_000
     private static let schemaWaitTimeoutMs = 10_000
@@ -34,15 +36,18 @@ package import TableChecksums
     private var lastTable: (name: TableName, shape: TableSchema)?
     private var hasSnapshot = false
     private var isClosed = false
+    let isBackground: Bool
     private var failPendingRequest: (@LoopActor () -> Void)?
     private var positionWait: AppliedPosition.WaitHandle?
 
-    package init(_ context: NodeContext, _ verifier: Verifier) {
+    package init(_ context: NodeContext, _ verifier: Verifier, isBackground: Bool) {
+        self.isBackground = isBackground
         self.context = context
         self.verifier = verifier
     }
 
     package func perform(_ request: VerifyRequest) async throws(VerifyError) -> VerifyReply {
+        guard !isClosed else { throw .nodeLost("its part in the verification was cancelled") }
         switch request {
         case .listNodes: return VerifyReply(rows: verifier.delegate.nodes().filter { $0.role != .witness }.map { ["\($0.id)", $0.address] })
         case .prepareSnapshot: return try await rotateBinlogIfLarge()
@@ -51,22 +56,28 @@ package import TableChecksums
         case .readSchema(let name, let sequence): return try await readSchema(name, atLeast: sequence)
         case .pauseApplying:
             guard let hold = verifier.delegate.applyPause else { throw .failed("it is not a slave") }
-            return VerifyReply(rows: [[String(hold.begin(milliseconds: Self.applyPauseTimeoutMs))]])
+            return VerifyReply(rows: [[String(hold.begin(milliseconds: isBackground ? Self.backgroundPauseTimeoutMs : Self.applyPauseTimeoutMs))]])
         case .snapshot(let sequence): return try await openSnapshot(atLeast: sequence)
         case .snapshotAt(let sequence): return try await openSnapshot(at: sequence)
         case .endSnapshot:
             try await endSnapshot()
             return .empty
         case .findBoundary(let name, let range, let row): return try await runChecksumQuery(name) { $0.selectBoundaryKey(range, row: row) }
-        case .checksum(let name, let range): return try await runChecksumQuery(name) { $0.selectChecksum(range) }
+        case .checksum(let name, let range): return try await runChecksumQuery(name) { $0.selectChecksum(range, isInBackground: isBackground) }
         case .listRows(let name, let range, let rows): return try await runChecksumQuery(name) { $0.selectRowDigests(range, rowsMax: rows) }
         case .storeDifferences(let known):
             verifier.storeDifferences(known)
+            return .empty
+        case .beginInBackground: return .empty
+        case .storeResult(let summary, let isComplete):
+            verifier.recordResult(summary, isComplete: isComplete)
             return .empty
         }
     }
 
     package func close() {
+        // The pause may belong to the next worker by now.
+        guard !isClosed else { return }
         isClosed = true
         verifier.delegate.applyPause?.end()
         context.appliedPosition.cancel(positionWait)
@@ -88,7 +99,7 @@ package import TableChecksums
         }
         guard var target = context.adminTarget else { throw .nodeLost("its database is down") }
         // Turn binary logging off, so that ROLLBACK TO SAVEPOINT releases a table's metadata lock before the snapshot ends.
-        target.setupStatements += ChecksumSQL.sessionSetupSQL + ["SET SESSION sql_log_bin=0"]
+        target.setupStatements += ChecksumSQL.sessionSetupSQL + ["SET SESSION sql_log_bin=0"] + (isBackground ? [ChecksumSQL.backgroundSetupSQL] : [])
         let answer = OneShotResult<Bool>()
         MariaDBConnection.open(context.loop, target) { [self] result in
             switch result {
@@ -111,23 +122,24 @@ package import TableChecksums
         var found: [SmallResult] = []
         var failure: DatabaseError?
         for (index, sql) in statements.enumerated() {
-            connection.query(sql) { result in
+            connection.query(sql) { [isBackground] result in
                 switch result {
                 case .success(let result): found.append(result)
                 case .failure(let error): failure = failure ?? error
                 }
                 guard index == statements.count - 1 else { return }
-                answer.resolve(failure.map { .failure(Self.verifyError($0)) } ?? .success(found))
+                answer.resolve(failure.map { .failure(Self.verifyError($0, isBackground)) } ?? .success(found))
             }
         }
         return try await answer.value()
     }
 
-    private static func verifyError(_ error: DatabaseError) -> VerifyError {
+    private static func verifyError(_ error: DatabaseError, _ isBackground: Bool) -> VerifyError {
         if error.lostConnection { return .nodeLost("its database: \(error)") }
         switch error.number {
         // These errors indicate concurrent DDL: the table was altered, dropped or locked, or an object that it needs is missing.
         case 1412, 1146, 1051, 1049, 1054, 1176, 1205, 1213, 1932, 1356, 1814: return .schemaChanged(error.messageText)
+        case 1969 where isBackground: return .readTooLong
         case 1969:
             return .failed("a read took longer than \(ChecksumSQL.chunkTimeoutSeconds) s, a whole table \(ChecksumSQL.wholeTableTimeoutSeconds) s")
         default: return .failed(ServerMessageRedactor.withoutValues("\(error)"))
@@ -190,7 +202,7 @@ package import TableChecksums
         guard let hold = verifier.delegate.applyPause else { throw .failed("it is not a slave") }
         defer {
             context.log.debug("held for a snapshot", ["ms": "\(hold.pausedForMs)", "at": "\(sequence)"])
-            hold.end()
+            if !isClosed { hold.end() }
         }
         guard hold.advancePause(to: sequence, milliseconds: Self.catchUpTimeoutMs) else { throw .positionMissed }
         if sequence > 0 { try await waitUntilApplied(sequence, milliseconds: Self.catchUpTimeoutMs) }

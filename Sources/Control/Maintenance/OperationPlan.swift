@@ -8,14 +8,14 @@ package struct OperationPlan: Equatable, Sendable {
         case switchover(to: Int?)
         case promote(Int, force: Bool)
         case remove(Int), rebuild(Int), restart(Int)
-        case rollingRestart, pause, resume
+        case rollingRestart, pause, resume, acknowledge
     }
 
     package enum Step: Equatable, Sendable {
         case switchover(from: Int, to: Int)
         case promote(Int, force: Bool)
         case remove(Int), rebuild(Int), restart(Int)
-        case pause, resume
+        case pause, resume, acknowledge
 
         package var sentence: String {
             switch self {
@@ -26,6 +26,7 @@ package struct OperationPlan: Equatable, Sendable {
             case .restart(let id): "Restart node \(id), which disconnects its clients."
             case .pause: "Pause automatic failover."
             case .resume: "Resume automatic failover."
+            case .acknowledge: "Clear the report that acknowledged writes were cut off."
             }
         }
 
@@ -39,6 +40,7 @@ package struct OperationPlan: Equatable, Sendable {
                 case .restart(let id): ("restart", id)
                 case .pause: ("pause", nil)
                 case .resume: ("resume", nil)
+                case .acknowledge: ("acknowledge", nil)
                 }
             return .object([("action", .text(action)), ("node", .number(node)), ("description", .text(sentence))])
         }
@@ -64,6 +66,7 @@ package struct OperationPlan: Equatable, Sendable {
         case .rollingRestart: try planRollingRestart(cluster)
         case .pause: (steps, warnings) = ([.pause], ["If the master fails, writes stop until you run ddbnode resume or ddbnode promote."])
         case .resume: steps = [.resume]
+        case .acknowledge: (steps, warnings) = ([.acknowledge], ["This restores nothing. The writes stay in cut-off in each node's data directory."])
         }
     }
 

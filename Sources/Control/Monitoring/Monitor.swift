@@ -92,6 +92,7 @@ package import Telemetry
             settings.limits.connectionsMax, (pool.inUse, pool.idle, pool.waiting, settings.pool.connectionsMax)
         )
         metrics.backupTimes = monitoredNode.backupTimes
+        (metrics.verification, metrics.hasCutOffWrites) = (monitoredNode.verificationMetrics, CutOffAlarm(context).isRaised)
         metrics.diskUsage = context.probe.diskSpace.map {
             (Int(clamping: $0.freeBytes), Int(clamping: $0.sizeBytes), $0.isLow(freeBytesMin: settings.limits.diskFreeBytesMin))
         }
@@ -112,6 +113,7 @@ package import Telemetry
         case .digests(let most): monitoredNode.clients.listDigests(most: most) { done($0) }
         case .sessions: monitoredNode.clients.listSessions { done($0) }
         case .pause(let master): done(monitoredNode.storePauseState(pausedFor: master) ? [] : nil)
+        case .acknowledge: done((try? CutOffAlarm(context).acknowledge()).map { $0 ? [["acknowledged"]] : [] })
         case .incident(let time, let what, let details):
             guard var fields = FlatJSON.members(of: Array(details.utf8)) else { return done(nil) }
             fields[Incident.originNodeKey] = asker

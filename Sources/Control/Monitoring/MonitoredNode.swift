@@ -16,6 +16,8 @@ package import Telemetry
     var journal: JournalIndex? { get }
     /// Whether `.verify` found nodes whose data differs.
     var hasDataDifferences: Bool { get }
+    /// Nil on a witness.
+    var verificationMetrics: VerificationMetrics? { get }
     var clients: ClientLoops { get }
     var elections: ElectionDriver { get }
     /// Stores whether automatic failover is paused (see `MonitoringRequest.pause`). Returns false if storing fails.

@@ -19,15 +19,19 @@ package struct ChecksumSQL: Sendable {
         """,
     ]
 
+    /// A read holds a metadata lock, behind which a client's DDL statement would wait, so a scheduled verification allows it only this long.
+    package static let backgroundSetupSQL: String = "SET SESSION max_statement_time=2, lock_wait_timeout=1"
+
     package static let chunkTimeoutSeconds = 60
     /// The timeout for reading a table without a key, which takes a single statement.
     package static let wholeTableTimeoutSeconds = 600
 
     /// Selects two fields: `COUNT(*)` and the checksum.
-    package func selectChecksum(_ range: KeyRange) -> String? {
+    package func selectChecksum(_ range: KeyRange, isInBackground: Bool = false) -> String? {
         guard let condition = rangeCondition(range) else { return nil }
         let select = "SELECT COUNT(*), SUM(CAST(CONV(LEFT(\(rowDigestSQL),16),16,10) AS UNSIGNED)) FROM \(tableWithIndexHint) WHERE \(condition)"
-        return schema.keyColumns.isEmpty ? "SET STATEMENT max_statement_time=\(Self.wholeTableTimeoutSeconds) FOR \(select)" : select
+        return schema.keyColumns.isEmpty && !isInBackground
+            ? "SET STATEMENT max_statement_time=\(Self.wholeTableTimeoutSeconds) FOR \(select)" : select
     }
 
     /// Selects the key of the given row (1-based) in the range. The result is empty if the range has fewer rows.

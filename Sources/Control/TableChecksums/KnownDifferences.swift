@@ -19,6 +19,20 @@ package struct KnownDifferences: Hashable, Sendable {
 
     package init(_ all: Set<Difference> = []) { self.entries = all }
 
+    package var nodes: Set<NodeID> { Set(entries.map(\.node)) }
+    package var tables: Set<TableName> { Set(entries.map(\.name)) }
+    package var isEmpty: Bool { entries.isEmpty }
+
+    /// Returns the differences of both lists that concern these nodes.
+    package func union(_ other: KnownDifferences, of members: Set<NodeID>) -> KnownDifferences {
+        var all: KnownDifferences = self
+        all.replaceEntries({ !members.contains($0.node) }, found: other.entries.filter { members.contains($0.node) })
+        return all
+    }
+
+    /// The stored form of the first entries, or nil if there are none.
+    package var abridgedText: String? { isEmpty ? nil : KnownDifferences(Set(entries.sorted().prefix(Self.tablesPerMessageMax))).serialized }
+
     /// Records a finished verification: replaces the entries that it `covered` with the differences that it `found`.
     package mutating func replaceEntries(_ covered: (Difference) -> Bool, found: Set<Difference>) {
         entries = Set((entries.filter { !covered($0) }.union(found)).sorted().prefix(Self.entriesMax))
@@ -33,7 +47,7 @@ package struct KnownDifferences: Hashable, Sendable {
             return "node \(node) (\(named)\(found.count > Self.tablesPerMessageMax ? " and \(found.count - Self.tablesPerMessageMax) more" : ""))"
         }
         return "Not all nodes hold the same: .verify found differences from the master on \(nodes.joined(separator: ", ")); "
-            + "run .rebuild on those nodes, then .verify again."
+            + "run .rebuild on those nodes."
     }
 
     // MARK: Serialization

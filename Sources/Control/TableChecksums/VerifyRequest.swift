@@ -21,6 +21,10 @@ package enum VerifyRequest: Hashable, Sendable {
     case listRows(TableName, KeyRange, rowsMax: Int)
     /// Replace the node's stored list of known differences.
     case storeDifferences(KnownDifferences)
+    /// The first request of a scheduled verification. The node then keeps every read and pause short, and lets any other verification go first.
+    case beginInBackground
+    /// Record the result of an operator's verification of all tables. Sent to the master.
+    case storeResult(summary: String, isComplete: Bool)
 }
 
 /// The reason that a verification request failed.
@@ -33,6 +37,8 @@ package enum VerifyError: Error, Hashable, Sendable {
     case catchUpTimedOut(String)
     /// The node is taking part in another verification.
     case busy
+    /// A scheduled verification gave up a read that would have held the table's metadata lock for too long.
+    case readTooLong
     case failed(String)
     /// The node is no longer reachable.
     case nodeLost(String)
@@ -42,6 +48,7 @@ package enum VerifyError: Error, Hashable, Sendable {
         case .schemaChanged(let why): "its definition keeps changing (\(why))"
         case .positionMissed: "the node could not be held at one position"
         case .catchUpTimedOut(let explanation), .failed(let explanation), .nodeLost(let explanation): explanation
+        case .readTooLong: "reading it takes too long for a scheduled verification; run ddbnode verify on it"
         case .busy: "another verification is reading this node"
         }
     }
@@ -62,6 +69,8 @@ extension VerifyRequest {
         case .checksum(let name, let range): ["sum", name.database, name.table] + Self.wireFields(range)
         case .listRows(let name, let range, let rows): ["list", name.database, name.table, String(rows)] + Self.wireFields(range)
         case .storeDifferences(let known): ["keep", known.serialized]
+        case .beginInBackground: ["background"]
+        case .storeResult(let summary, let isComplete): ["result", summary, isComplete ? "complete" : nil]
         }
     }
 
@@ -100,6 +109,8 @@ extension VerifyRequest {
                 return .listRows(name, range, rowsMax: rows)
             }
         case "keep": request = text().flatMap { KnownDifferences(text: $0) }.map { .storeDifferences($0) }
+        case "background": request = .beginInBackground
+        case "result": request = text().map { .storeResult(summary: $0, isComplete: text() != nil) }
         default: request = nil
         }
         guard let request, rest.isEmpty else { return nil }
@@ -133,6 +144,7 @@ extension VerifyError {
         case .positionMissed: ["passed", nil]
         case .catchUpTimedOut(let explanation): ["behind", explanation]
         case .busy: ["busy", nil]
+        case .readTooLong: ["long", nil]
         case .failed(let explanation): ["failed", explanation]
         case .nodeLost(let explanation): ["lost", explanation]
         }
@@ -145,6 +157,7 @@ extension VerifyError {
         case "passed": self = .positionMissed
         case "behind": self = .catchUpTimedOut(explanation)
         case "busy": self = .busy
+        case "long": self = .readTooLong
         case "lost": self = .nodeLost(explanation)
         default: self = .failed(explanation)
         }

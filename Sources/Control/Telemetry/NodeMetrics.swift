@@ -8,6 +8,15 @@ package struct BackupTimes: Sendable {
     package init() {}
 }
 
+/// The last verification of all tables.
+package struct VerificationMetrics: Sendable {
+    /// The time is 0 until there is one.
+    package var lastEndedAtMs: Int = 0
+    package var wasIncomplete: Bool = false, isOverdue: Bool = false
+
+    package init() {}
+}
+
 /// A snapshot of all values that `/metrics` exports.
 package struct NodeMetrics: Sendable {
     package var clusterName = ""
@@ -24,6 +33,8 @@ package struct NodeMetrics: Sendable {
     package var backupTimes: BackupTimes?
     package var databaseCrashCount = 0
     package var hasDataDifferences = false
+    package var verification: VerificationMetrics?
+    package var hasCutOffWrites: Bool = false
     package var startedAtUnixMs = 0
     package var certificateExpiryUnixMs: Int?
 
@@ -63,6 +74,11 @@ package struct NodeMetrics: Sendable {
         out.writeBooleanGauge(
             "needs_attention", "Whether health in .status reports a problem besides the node's state.", !nodeReport.healthProblems.isEmpty)
         out.writeBooleanGauge("data_differs", "Whether .verify found nodes that differ.", hasDataDifferences)
+        out.writeGauge(
+            "verify_last_time", "The Unix time at which the last full verification ended, or 0.", milliseconds: verification?.lastEndedAtMs)
+        out.writeBooleanGauge("verify_incomplete", "Whether the last full verification left a node or table uncompared.", verification?.wasIncomplete)
+        out.writeBooleanGauge("verify_overdue", "Whether the scheduled verification is a whole interval late.", verification?.isOverdue)
+        out.writeBooleanGauge("writes_cut_off", "Whether acknowledged writes were cut off here, until an operator acknowledges it.", hasCutOffWrites)
         out.writeGauge("tls_expiry_timestamp", "The Unix time at which the node's TLS certificate expires.", milliseconds: certificateExpiryUnixMs)
         out.writeHistograms(
             "loop_delay", "The lateness of an event loop's timer, sampled once a second.",

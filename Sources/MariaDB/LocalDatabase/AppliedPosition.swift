@@ -28,6 +28,7 @@ package final class AppliedPosition: Sendable {
         /// The smaller of the quorum limit and the database's position at the last poll.
         var releasedAtLastPoll = Position.start
         var generation = 0
+        var lastClientCommit: Position?
         var waiters: [Waiter] = []
         var lastWaiterID: UInt64 = 0
         var onWaitBegan: (@Sendable () -> Void)?
@@ -75,6 +76,12 @@ package final class AppliedPosition: Sendable {
     /// Increases whenever the database may restart at an earlier position, which invalidates earlier observations.
     package var generation: Int { state.withLock(\.generation) }
 
+    /// The last commit of a client in this generation. The node's own writes do not count.
+    package var lastClientCommit: Position? { state.withLock(\.lastClientCommit) }
+
+    /// Records that the node has committed a write on a client's behalf.
+    package func recordCommitForClient() { state.withLock { $0.lastClientCommit = max($0.value, $0.quorumLimit ?? .start) } }
+
     package var hasWaiters: Bool { state.withLock { !$0.waiters.isEmpty } }
 
     /// Sets the callback that requests faster polling. It is called, on any thread, when a wait for an unapplied position begins.
@@ -96,6 +103,7 @@ package final class AppliedPosition: Sendable {
     package func reset() {
         state.withLock {
             ($0.value, $0.releasedAtLastPoll, $0.quorumLimit, $0.sampledCommits) = (.start, .start, nil, [])
+            $0.lastClientCommit = nil
             $0.generation += 1
         }
     }
@@ -105,6 +113,7 @@ package final class AppliedPosition: Sendable {
     package func recordCommit(_ position: Position, term: Int, nowMs: Int) {
         let reached = state.withLock { state -> [Waiter] in
             guard state.generation == term else { return [] }
+            state.lastClientCommit = max(position, state.lastClientCommit ?? .start)
             if state.sampledCommits.count < Self.sampledCommitsMax,
                 state.sampledCommits.last.map({ nowMs - $0.atMs >= Self.commitSampleIntervalMs }) ?? true
             {

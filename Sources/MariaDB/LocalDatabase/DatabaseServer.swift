@@ -82,6 +82,7 @@ import TLS
     package private(set) var connectionsMax = 0
     private var createdAccounts: [ServerAccount] = []
     private let log: NodeLog
+    let identity: ServerIdentity = ServerIdentity()
 
     package init(
         _ loop: EventLoop, _ settings: NodeSettings, directory: String, log: NodeLog,
@@ -201,9 +202,9 @@ import TLS
     /// The target of the node's own connections.
     package var administratorTarget: DatabaseTarget? {
         endpoint.map {
-            DatabaseTarget(
-                endpoint: $0, account: administratorAccount,
-                setup: [Self.administratorSetupSQL])
+            var target = DatabaseTarget(endpoint: $0, account: administratorAccount, setup: [Self.administratorSetupSQL])
+            target.serverIdentity = identity
+            return target
         }
     }
 

@@ -16,6 +16,8 @@ package import NodeConfig
     package let positionConnection: ControlConnection
     /// The connections for temporary indexes, which take long, and for ending readers, which must never wait behind another statement.
     private let indexConnection: ControlConnection, readerConnection: ControlConnection
+    /// The connection for changes that every node makes for itself. No other connection ever switches `sql_log_bin` for its session.
+    private let unloggedConnection: ControlConnection
     package let probe: DatabaseProbe
     package let appliedPosition = AppliedPosition()
     package let mayHaveTemporaryIndex = SharedFlag()
@@ -28,7 +30,8 @@ package import NodeConfig
         (self.loop, self.dataDirectory, isPrivate) = (loop, directory, settings.database.mode == .private)
         (control, positionConnection) = (ControlConnection(loop), ControlConnection(loop))
         (indexConnection, readerConnection) = (ControlConnection(loop), ControlConnection(loop))
-        control.linkedConnections += [indexConnection, readerConnection]
+        unloggedConnection = ControlConnection(loop, isLogged: false)
+        control.linkedConnections += [indexConnection, readerConnection, unloggedConnection]
         probe = DatabaseProbe(loop, paths: [directory, directory + "/mariadb"], silentAfterMs: settings.failover.activeDatabaseTimeoutMs)
     }
 
@@ -38,10 +41,10 @@ package import NodeConfig
 
     package var binlog: BinlogAdmin { BinlogAdmin(control: control) }
     package var replica: ReplicaAdmin { ReplicaAdmin(control: control) }
-    package var contents: ContentsAdmin { ContentsAdmin(control: control) }
+    package var contents: ContentsAdmin { ContentsAdmin(control: control, unlogged: unloggedConnection) }
     package var temporaryIndexes: TemporaryIndexAdmin { TemporaryIndexAdmin(connection: indexConnection) }
     package var blockingReaders: BlockingReaderAdmin { BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate) }
-    package var accounts: AccountAdmin { AccountAdmin(control: control) }
+    package var accounts: AccountAdmin { AccountAdmin(control: control, unlogged: unloggedConnection) }
     package var logOrigin: LogOrigin { LogOrigin(control, directory: dataDirectory, isPrivate: isPrivate) }
 
     /// Replaces the binlog by an empty one that follows `state`, the last transaction of each writer, oldest first.
@@ -94,26 +97,33 @@ package import NodeConfig
     // MARK: Roles
 
     package func correctSetting(_ setting: RequiredSettings.Setting, done: @escaping ResultHandler<Void>) {
-        control.runInOrder([setting.setGlobalSQL], done: done)
+        changeIdentity([setting.setGlobalSQL], if: setting.variable == "server_id", done)
     }
 
     /// Configures a server as the master. The server must have been started for a master, or have served as one before.
     package func configureAsMaster(serverID: UInt32, done: @escaping ResultHandler<Void>) {
         // A private server may have been started with a slave's settings.
         let durability = isPrivate ? RequiredSettings.durabilitySettings(isMaster: true).map(\.setGlobalSQL) : []
-        control.runInOrder(["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(serverID)"] + durability, done: done)
+        changeIdentity(["SET GLOBAL read_only=0", "SET GLOBAL server_id=\(serverID)"] + durability, done)
     }
 
     package func configureAsSlave(serverID: UInt32, done: @escaping ResultHandler<Void>) {
         // Semi-sync was enabled only so that crash recovery would roll back waiting commits. Replication from the journal must not use it.
         let semiSync = isPrivate ? ["SET GLOBAL rpl_semi_sync_slave_enabled=OFF"] : []
-        control.runInOrder(["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(serverID)"] + semiSync, done: done)
+        changeIdentity(["SET GLOBAL read_only=1", "SET GLOBAL server_id=\(serverID)"] + semiSync, done)
     }
 
     /// - Parameter endsRootSessions: kills root's sessions on a private server. They would otherwise keep logging under the old server ID.
     package func setServerID(_ id: UInt32, endsRootSessions: Bool = false, done: @escaping ResultHandler<Void>) {
-        control.runInOrder(
-            ["SET GLOBAL server_id=\(id)"] + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root@localhost"] : []), done: done)
+        changeIdentity(["SET GLOBAL server_id=\(id)"] + (endsRootSessions && isPrivate ? ["KILL CONNECTION USER root@localhost"] : []), done)
+    }
+
+    /// Runs statements that set `server_id`, after which all of the node's own connections replace their sessions.
+    private func changeIdentity(_ statements: [String], if isChange: Bool = true, _ done: @escaping ResultHandler<Void>) {
+        control.runInOrder(statements) { [self] result in
+            if isChange { server?.identity.changed() }
+            done(result)
+        }
     }
 
     package func enableWrites(done: @escaping ResultHandler<Void>) { control.runInOrder(["SET GLOBAL read_only=0"], done: done) }

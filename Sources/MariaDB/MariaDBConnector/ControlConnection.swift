@@ -2,9 +2,13 @@ import DequeModule
 package import EventLoop
 
 /// The node's own connection to its database. Runs small statements one at a time and connects on demand.
+///
+/// No statement or sequence of statements begins in a session that predates a change of the target's `ServerIdentity`.
 package final class ControlConnection {
     private struct Request {
         let sql: String
+        /// Whether the statement follows another in `runInOrder`, and may depend on that one's session.
+        let continuesSequence: Bool
         let done: (Result<SmallResult, DatabaseError>) -> Void
     }
 
@@ -20,12 +24,20 @@ package final class ControlConnection {
     /// Other control connections that receive every change of target from this one.
     package var linkedConnections: [ControlConnection] = []
     private var connectAttempt: ConnectAttempt?
+    /// The `ServerIdentity.changeCount` from before the connection was opened.
+    private var identityChangeCount: Int?
+    private let isLogged: Bool
 
-    package init(_ loop: EventLoop) { self.loop = loop }
+    /// - Parameter isLogged: if false, every session has `sql_log_bin=0`. Such a session has no identity in the log, so it is never replaced.
+    package init(_ loop: EventLoop, isLogged: Bool = true) { (self.loop, self.isLogged) = (loop, isLogged) }
 
     /// Switches to a new target and fails the requests queued for the previous one.
     package func setTarget(_ target: DatabaseTarget?) {
         self.target = target
+        if !isLogged {
+            self.target?.setupStatements.append("SET SESSION sql_log_bin=0")
+            self.target?.serverIdentity = nil
+        }
         connectAttempt?.cancel()
         connectAttempt = nil
         connection?.close()
@@ -39,9 +51,13 @@ package final class ControlConnection {
 
     /// Queues `sql` behind the earlier requests. Fails immediately while the database is down.
     package func query(_ sql: String, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
+        query(sql, continuesSequence: false, done: done)
+    }
+
+    private func query(_ sql: String, continuesSequence: Bool, done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {
         guard target != nil else { return done(.failure(.closed)) }
         guard requests.count < Self.queuedRequestsMax else { return done(.failure(Self.queueFullError)) }
-        requests.append(Request(sql: sql, done: done))
+        requests.append(Request(sql: sql, continuesSequence: continuesSequence, done: done))
         runNextRequest()
     }
 
@@ -49,7 +65,7 @@ package final class ControlConnection {
 
     private func run(_ statements: ArraySlice<String>, _ done: @escaping (Result<Void, DatabaseError>) -> Void) {
         guard let first = statements.first else { return done(.success(())) }
-        query(first) { [self] result in
+        query(first, continuesSequence: statements.startIndex > 0) { [self] result in
             switch result {
             case .success: run(statements.dropFirst(), done)
             case .failure(let error): done(.failure(error))
@@ -60,8 +76,11 @@ package final class ControlConnection {
     private func runNextRequest() {
         guard !isRunningRequest, let request = requests.first else { return }
         isRunningRequest = true
-        if let connection, connection.isOpen { return run(request, on: connection) }
+        let changeCount: Int? = target?.serverIdentity?.changeCount
+        if let connection, connection.isOpen, changeCount == identityChangeCount || request.continuesSequence { return run(request, on: connection) }
         guard let target else { return }
+        connection.take()?.close()
+        identityChangeCount = changeCount
         connectAttempt = MariaDBConnection.open(loop, target, for: self) { this, result in
             this.connectAttempt = nil
             switch result {

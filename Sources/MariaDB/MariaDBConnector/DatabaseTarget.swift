@@ -69,6 +69,9 @@ package struct DatabaseTarget: Sendable {
     package var allowsMultiStatements: Bool
     package var connectTimeoutMs: Int
 
+    /// If this is set, a `ControlConnection` replaces its session after each change.
+    package var serverIdentity: ServerIdentity?
+
     /// Whether the server accepts a PROXY header from the node and matches accounts against the client address in it.
     package var acceptsProxyHeader = false
 

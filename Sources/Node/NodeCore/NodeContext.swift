@@ -26,6 +26,8 @@ package import Telemetry
     package let replicationLog: ReplicationLog
     package let writeGate = WriteGate()
     package var isStopping = false
+    /// Whether this node leads only to hand its log over. It then follows the rules of automatic failover, whatever `failover.mode` says.
+    package var isRelayingLog: Bool = false
     /// The MariaDB settings that must be equal on all nodes. Empty until the database has started for the first time.
     package var clusterWideServerSettings: [String: String] = [:]
     package var counters = NodeCounters()
@@ -80,12 +82,19 @@ package import Telemetry
     /// Whether the cluster elects its master automatically, according to this node's settings and member list.
     package var hasAutomaticFailover: Bool { electionRules.allowsElections(membership.configuration) }
 
-    package var electionRules: ElectionRules {
+    package var electionRules: ElectionRules { electionRules(isAutomatic: settings.failover.mode == .automatic || isRelayingLog) }
+
+    /// Whether the other nodes elect their master automatically, provided that their `failover.mode` says so.
+    package var clusterMayElect: Bool { electionRules(isAutomatic: true).allowsElections(membership.configuration) }
+
+    private func electionRules(isAutomatic: Bool) -> ElectionRules {
         let acks = settings.replication.acks
         return ElectionRules(
-            isAutomatic: settings.failover.mode == .automatic && settings.database.mode == .private, mayLoseWrites: settings.failover.mayLoseWrites,
+            isAutomatic: isAutomatic && settings.database.mode == .private, mayLoseWrites: settings.failover.mayLoseWrites,
             copies: { acks.requiredCopies(voters: $0) })
     }
+
+    package var splitSide: SplitSide { SplitSide(own: id, list: membership.list, undone: directory.state.undonePromotion) }
 
     /// With automatic failover, keeps a crashed database down. Its crash recovery could otherwise commit transactions that lack a quorum.
     package func neverRestartDatabase() { if hasAutomaticFailover { database.server?.disableRestart() } }

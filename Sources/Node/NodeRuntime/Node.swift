@@ -15,12 +15,14 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
+import Replication
 import ReplicationLog
 import SessionRuntime
 import Slave
 import Snapshots
 import StatementGate
 import SystemIO
+import TableChecksums
 
 /// The process that a node runs in.
 @LoopActor protocol NodeProcess: AnyObject {
@@ -64,6 +66,12 @@ import SystemIO
     private(set) lazy var verifier = Verifier(context, for: roles)
     private(set) lazy var monitor = Monitor(context, for: reporter)
     private(set) lazy var liveFeed = LiveFeed(monitor)
+    private(set) lazy var verifySchedule: ScheduledVerification = ScheduledVerification(context, verifier)
+    private(set) lazy var splitParty: SplitParty = SplitParty(
+        context: context, elections: elections, role: { [unowned self] in roles.current },
+        storeList: { [unowned self] list throws(SystemError) in try members.store(list) })
+    private(set) lazy var splitClaimant: SplitClaimant = SplitClaimant(splitParty) { [unowned self] in clients }
+    private(set) lazy var splitResponder: SplitResponder = SplitResponder(splitParty)
 
     init(
         _ loop: EventLoop, _ threads: ClientThreads, _ settings: NodeSettings, _ directory: NodeDirectory, address: String, log: NodeLog
@@ -78,6 +86,16 @@ import SystemIO
         self.process = process
         monitor.startMonitoring()
         roles.start()
+        scheduleSplitCheck()
+    }
+
+    private func scheduleSplitCheck() {
+        context.loop.after(milliseconds: min(Self.tickMs, elections.electionTimeoutMs) / 5) { [self] in
+            guard !context.isStopping else { return }
+            splitResponder.tick()
+            splitClaimant.tick()
+            scheduleSplitCheck()
+        }
     }
 
     func fail(_ reason: String) { process?.fail(reason) }
@@ -98,6 +116,8 @@ import SystemIO
             database.tick()
             importKeeper.tick()
             backup.tick()
+            if let record = roles.leaderLink?.masterProfile?.verification { verifier.adoptRecord(record) }
+            verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaveProfiles : nil)
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             roles.leaderSearch.tick()
             context.warnIfCertificateExpires()
@@ -201,7 +221,7 @@ extension Node: MasterDelegate {
     func closeForwardedSessions(_ id: NodeID) { clients.broadcast { $0.slaveFellSilent(id) } }
     func replicateMemoryTables() { database.memoryTables.scheduleRewrite() }
     func checkMasterFitness() { roles.unhealthyHandover.handOverIfUnhealthy() }
-    func giveWay(to rival: NodeID) { roles.yieldLeadership(to: rival) }
+    var verificationText: String { verifier.record.text }
 
     /// Exits the process, unless this node has already resigned as master, which it does if other nodes can take over.
     func failedToLead(_ master: MasterRole, _ problem: MembershipDriver.Problem) {
@@ -227,7 +247,10 @@ extension Node: SlaveDelegate {
     var masterAddress: NodeAddress? { roles.masterAddress }
     var masterDescription: String { masterAddress?.description ?? "-" }
     func install(members text: String, isFromMaster: Bool) { members.install(text, isFromMaster: isFromMaster) }
-    func logMatchedLeader() { roles.logMatchesMaster() }
+    func caughtUpWithLeader() { roles.caughtUpWithMaster() }
+    var rebuildRequest: RebuildTurns.Request { roles.current.slave?.snapshot.rebuildRequest ?? .idle }
+    var divergedNodes: Set<NodeID> { verifier.knownDifferences.nodes }
+    var differencesText: String? { verifier.knownDifferences.abridgedText }
     func removedFromCluster() { members.removedByMaster() }
     func admittedToCluster() { members.admittedByMaster() }
 }

@@ -73,7 +73,9 @@ import Telemetry
         )
         facts.formerMasterHeardMs = elections.formerLeaderHeardMs
         facts.dataRefusal = context.isWitness ? node.witnessRefusal : node.members.removalError
-        (facts.delaysWrites, facts.isStopping, facts.isDatabaseUp) = (node.admin.switchover != nil, context.isStopping, context.database.isUp)
+        (facts.delaysWrites, facts.isStopping, facts.isDatabaseUp) = (
+            node.admin.switchover != nil || node.splitClaimant.delaysWrites, context.isStopping, context.database.isUp
+        )
         (facts.configuration, facts.removedNodeIDs) = (configuration, context.membership.removedMembers.map(\.id))
         (facts.appliedTerm, facts.databaseVersion, facts.endpoints) = (context.appliedPosition.generation, node.database.version, endpoints)
         return facts
@@ -110,7 +112,7 @@ import Telemetry
         let importing = node.importKeeper.phase.isActive ? [StatusField("import", node.importKeeper.phase.rawValue)] : []
         return [
             identity, firstStart, importing, node.backup.statusFields, database, roles.current.activeRole?.statusFields ?? [],
-            node.verifier.statusFields, access,
+            node.verifier.statusFields, [CutOffAlarm(context).statusField], access,
         ].flatMap {
             $0
         }
@@ -168,11 +170,11 @@ import Telemetry
     private var roleIndependentProblems: [String] {
         let cluster: [String?] = [
             node.members.duplicateClusterProblem, clients.sharedState.shortageMessage, node.database.driftMonitor.healthProblem,
-            roles.leaderSearch.healthProblem,
+            node.splitClaimant.healthProblem, node.splitResponder.healthProblem, roles.leaderSearch.healthProblem,
         ]
         let services: [String?] = [
             node.verifier.differencesMessage, context.certificateProblem, AuditLog.shared.writeFailure, AuditLog.slowQueryLog.writeFailure,
-            node.monitor.healthProblem, httpProblem, node.importKeeper.healthProblem, node.backup.healthProblem,
+            CutOffAlarm(context).healthProblem, node.monitor.healthProblem, httpProblem, node.importKeeper.healthProblem, node.backup.healthProblem,
         ]
         let rest: [String?] = [
             isFirstStartPending ? "The first-start scripts have not finished." : nil, diskWarning,
@@ -211,6 +213,7 @@ extension NodeReporter: MonitoredNode {
     var clients: ClientLoops { node.clients }
     var elections: ElectionDriver { node.elections }
     var hasDataDifferences: Bool { node.verifier.differencesMessage != nil }
+    var verificationMetrics: VerificationMetrics? { context.isWitness ? nil : node.verifier.metrics }
     var journal: JournalIndex? { roles.current.slave?.journal.index }
     var redundancy: Redundancy? { roles.isMaster ? Redundancy(roles.nodes(), heardWithinMs: settings.failover.electionTimeoutMs) : nil }
     func storePauseState(pausedFor master: NodeID?) -> Bool { node.admin.failoverPause.store(pausedFor: master) }

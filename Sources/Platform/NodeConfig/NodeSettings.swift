@@ -336,6 +336,12 @@ package struct OutcomeSettings: Sendable, Equatable {
 package struct VerifySettings: Sendable, Equatable {
     /// The maximum lifetime of a read view. While one is open, the database retains all row versions changed since it began.
     package var readViewLifetimeMs = 600_000
+    /// The interval between the master's own verifications, such as `24h`, or `off`.
+    package var schedule: String = "24h"
+    /// The share of the time in which such a verification reads.
+    package var loadPercent: Int = 10
+
+    package var intervalMs: Int? { BackupSettings.milliseconds(in: schedule) }
 }
 
 /// Settings for graceful shutdown.

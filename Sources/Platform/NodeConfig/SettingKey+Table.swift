@@ -234,7 +234,7 @@ extension SettingKey {
     private static let failoverKeys = [
         SettingKey(
             "failover.mode", \.failover.mode, .enumCase, reloadable: true,
-            "Whether this node may campaign when the master fails. With `manual`, an operator runs `.promote`."),
+            "Whether this node may take over when the master fails. With `manual`, an operator runs `.promote`."),
         SettingKey(
             "failover.electionTimeoutMs", \.failover.electionTimeoutMs, .integer(200...600_000),
             "The silence after which slaves start an election and a master without a majority steps down. It must be equal on all nodes."),
@@ -259,6 +259,12 @@ extension SettingKey {
         SettingKey(
             "verify.snapshotMs", \.verify.readViewLifetimeMs, .integer(100...3_600_000), reloadable: true,
             "How long a verification uses one read view before it opens a new one. An open read view delays InnoDB's purge."),
+        SettingKey(
+            "verify.schedule", \.verify.schedule, .interval, reloadable: true,
+            "The time from the end of one verification of all tables until the master begins the next."),
+        SettingKey(
+            "verify.loadPercent", \.verify.loadPercent, .integer(1...50), reloadable: true,
+            "The share of the time in which a scheduled verification reads. It rests for the remainder."),
         SettingKey(
             "shutdown.drainMs", \.shutdown.drainTimeoutMs, .integer(0...600_000), reloadable: true,
             "How long a shutdown waits for running statements."),

@@ -86,6 +86,7 @@ extension NodeSettings {
         "authentication", "tls.nodes", "tls.clients", "tls.version", "replication.acks", "replication.applyLagMs", "replication.heartbeatMs",
         "replication.peerTimeoutMs", "failover.electionTimeoutMs", "failover.mayLoseWrites", "outcomes.keepMs", "backup.repository", "backup.keyFile",
         "backup.schedule", "backup.keep", "backup.verifySchedule", "backup.endpoint", "backup.region", "backup.accessKeyId", "backup.secretKeyFile",
+        "verify.schedule", "verify.loadPercent",
     ]
 
     /// The shared keys that differ from their defaults, each with its value as JSON.

@@ -16,6 +16,8 @@ package enum ElectionRequest: Equatable, Sendable {
     case peerStatus
     /// The leader asks its witness to store the set of up-to-date nodes.
     case storeInSyncRecord(InSyncRecord)
+    /// The master of a forced side asks an excluded node to join it.
+    case claim(SplitClaim, memberList: String)
 
     package var fields: [String?] {
         switch self {
@@ -31,6 +33,8 @@ package enum ElectionRequest: Equatable, Sendable {
         case .memberList(let text): ["members", text]
         case .peerStatus: ["standing"]
         case .storeInSyncRecord(let record): ["record", record.text]
+        case .claim(let claim, let list):
+            ["claim", "\(claim.epoch)", claim.ageMs.map { "\($0)" }, claim.lastWrite.map { "\($0)" }, claim.history.wireText, list]
         }
     }
 
@@ -62,6 +66,9 @@ package enum ElectionRequest: Equatable, Sendable {
         case "record" where words.count == 2:
             guard let record = InSyncRecord(text: words[1]) else { return nil }
             self = .storeInSyncRecord(record)
+        case "claim" where words.count == 6:
+            guard let epoch = Epoch(told: words[1]), let history = LogHistory(wireText: words[4]) else { return nil }
+            self = .claim(SplitClaim(epoch: epoch, ageMs: Int(words[2]), lastWrite: numbers[3], history: history), memberList: words[5])
         default: return nil
         }
     }
@@ -72,6 +79,18 @@ extension Epoch {
     package init?(told text: String) {
         guard let number = UInt64(text), number <= WriterID.epochMax.rawValue else { return nil }
         self.init(rawValue: number)
+    }
+}
+
+extension LogHistory {
+    /// The last GTID of each run, separated by commas.
+    var wireText: String { gtidState.map { "\($0)" }.joined(separator: ",") }
+
+    init?(wireText text: String) {
+        let words: [Substring] = text.split(separator: ",")
+        let runs: [Run] = words.compactMap { GTID($0) }.map { Run(server: $0.serverID, last: $0.sequence) }
+        guard runs.count == words.count else { return nil }
+        self.init(runs, isComplete: false)
     }
 }
 

@@ -11,6 +11,8 @@ package enum MonitoringRequest: Equatable, Sendable {
     case sessions
     /// Pauses failover, so that only the given master campaigns automatically. Nil resumes failover.
     case pause(NodeID?)
+    /// Clears the report of writes that were cut off. The response has a row if there was one.
+    case acknowledge
     /// An event for the receiver's audit log. The details are JSON.
     case incident(time: String, what: String, details: String)
 
@@ -25,6 +27,7 @@ package enum MonitoringRequest: Equatable, Sendable {
         case .sessions: ["sessions"]
         case .pause(let master?): ["pause", "\(master)"]
         case .pause(nil): ["resume"]
+        case .acknowledge: ["acknowledge"]
         case .incident(let time, let what, let details): ["incident", time, what, details]
         }
     }
@@ -39,6 +42,7 @@ package enum MonitoringRequest: Equatable, Sendable {
         case ("sessions", 1, _): self = .sessions
         case ("pause", 2, _) where NodeID(words[1]) != nil: self = .pause(NodeID(words[1]))
         case ("resume", 1, _): self = .pause(nil)
+        case ("acknowledge", 1, _): self = .acknowledge
         case ("incident", 4, _) where Incident.broadcastEvents.contains(words[2]) && words[1].utf8.count <= 32:
             self = .incident(time: words[1], what: words[2], details: words[3])
         default: return nil

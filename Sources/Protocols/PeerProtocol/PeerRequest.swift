@@ -32,13 +32,14 @@ package enum PeerRequest: Equatable, Sendable {
     package init?(_ fields: [String?]) {
         let request: PeerRequest? =
             switch fields.first ?? nil {
-            case "vote", "timeout-now", "hands-over", "leads", "members", "standing", "record": ElectionRequest(fields).map { .election($0) }
+            case "vote", "timeout-now", "hands-over", "leads", "members", "standing", "record", "claim": ElectionRequest(fields).map { .election($0) }
             case "kill": SessionKill(fields).map { .kill($0) }
             case "processes": .processes
             case "admin" where fields.count == 3: .admin(line: fields[1] ?? "", operatorName: fields[2] ?? "")
-            case "report", "samples", "events", "digests", "sessions", "pause", "resume", "incident":
+            case "report", "samples", "events", "digests", "sessions", "pause", "resume", "incident", "acknowledge":
                 MonitoringRequest(fields).map { .monitoring($0) }
-            case "nodes", "prepare", "names", "shape", "hold", "snapshot", "snapshot-at", "end-snapshot", "cut", "sum", "list", "keep":
+            case "nodes", "prepare", "names", "shape", "hold", "snapshot", "snapshot-at", "end-snapshot", "cut", "sum", "list", "keep", "background",
+                "result":
                 VerifyRequest(fields).map { .verify($0) }
             default: nil
             }

@@ -37,6 +37,7 @@ package struct CommandHelp: Equatable, Sendable {
         CommandHelp(".reload", "Reloads the configuration, like SIGHUP, and reports the changed keys."),
         CommandHelp(".pause", "Pauses automatic failover on all nodes until .resume."),
         CommandHelp(".resume", "Resumes automatic failover."),
+        CommandHelp(".acknowledge", "Clears the report on all nodes that acknowledged writes were cut off."),
         CommandHelp(".digests", "Lists the statement digests with the highest total time on each node."),
         CommandHelp(".settings", "Lists the global variables that SET GLOBAL has set for the whole cluster."),
         CommandHelp(".sessions", "Lists the client sessions of all nodes, with their statements and waits."),

@@ -38,6 +38,7 @@ enum DotCommandLine: Equatable {
         case ".reload": words.commandIfAtEnd(.admin(.reload))
         case ".pause": words.commandIfAtEnd(.admin(.pause))
         case ".resume": words.commandIfAtEnd(.admin(.resume))
+        case ".acknowledge": words.commandIfAtEnd(.admin(.acknowledge))
         case ".digests": words.commandIfAtEnd(.admin(.digests))
         case ".settings": words.commandIfAtEnd(.admin(.settings))
         case ".sessions": words.commandIfAtEnd(.admin(.sessions))

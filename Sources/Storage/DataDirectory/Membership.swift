@@ -5,9 +5,9 @@ package import SystemIO
 
 /// The member list on this node's disk.
 ///
-/// The file starts with the line `stamp epoch.version`, with the suffix `.forced` if an operator promoted the master by force. Each node
-/// has a line `uuid id address kind`. A node of kind `removed` is never admitted again. The file is replaced atomically. The same text is
-/// sent to the other nodes.
+/// The file starts with the line `stamp epoch.version`, followed by the `Split` of a forced promotion, and by `.forced` while it excludes a
+/// member. Each node has a line `uuid id address kind`. A node of kind `removed` is never admitted again. The file is replaced
+/// atomically. The same text is sent to the other nodes.
 package struct Membership: Sendable {
     /// The reason this node cannot use a list.
     package enum Problem: Error, Equatable {
@@ -75,6 +75,7 @@ package struct Membership: Sendable {
         var members: [Member] = []
         var removed: [MemberList.RemovedMember] = []
         var isForced = false
+        var split: Split?
         for line in text.split(separator: "\n") {
 
             let words = line.split(separator: " ").map(String.init)
@@ -82,6 +83,10 @@ package struct Membership: Sendable {
                 isForced = words[1].hasSuffix(forcedSuffix)
                 guard let found = ConfigurationStamp(text: isForced ? words[1].dropLast(forcedSuffix.count) : words[1][...]) else { return nil }
                 stamp = found
+                if let text = words[1].split(separator: ".").first(where: { $0.hasPrefix("split") }) {
+                    guard let parsed = Split(text: text) else { return nil }
+                    split = parsed
+                }
                 continue
             }
             guard words.count == 3 || words.count == 4, let id = NodeID(words[1]) else { return nil }
@@ -93,13 +98,14 @@ package struct Membership: Sendable {
                 members.append(Member(id: id, uuid: words[0], address: address, kind: kind))
             }
         }
-        return MemberList(Configuration(stamp: stamp, members: members), removed: removed, isForced: isForced)
+        return MemberList(Configuration(stamp: stamp, members: members), removed: removed, isForced: isForced, split: split)
     }
 
     package static func text(_ list: MemberList) -> String {
         let members = list.configuration.members.map { "\($0.uuid) \($0.id) \($0.address) \($0.kind.nameInFile)\n" }
         let gone = list.removedMembers.map { "\($0.uuid) \($0.id) \($0.address) removed\n" }
-        return "stamp \(list.configuration.stamp)\(list.isFromForcedPromotion ? forcedSuffix : "")\n" + (members + gone).joined()
+        let suffix: String = (list.split.map { "." + $0.text } ?? "") + (list.isFromForcedPromotion ? forcedSuffix : "")
+        return "stamp \(list.configuration.stamp)\(suffix)\n" + (members + gone).joined()
     }
 
     /// Earlier versions ignore this suffix when they parse the stamp.
@@ -130,7 +136,8 @@ package struct Membership: Sendable {
     package mutating func evaluateOffer(_ text: String, to own: NodeIdentity, isFromMaster: Bool = false) -> OfferDecision {
         do throws(Problem) {
             guard let list = Self.parse(text) else { throw .unreadable }
-            let replacesForced = isFromMaster && self.list.isFromForcedPromotion && !list.isFromForcedPromotion
+            let replacesForced =
+                isFromMaster && self.list.isFromForcedPromotion && (!list.isFromForcedPromotion || list.split?.id != self.list.split?.id)
             guard replacesForced || list.configuration.stamp > configuration.stamp else { return .ignored }
             if let fault = list.validationError(for: own) { throw .fault(fault) }
             return .newer(list)

@@ -78,7 +78,7 @@ extension MembershipRefusal {
         case .unwritable: "the node's uuid or address contains spaces or control characters, is empty or is too long; fix its configuration"
         case .notYet, .witnessNeedsEven: "the list of members can't be changed yet: \(shortReason)"
         case .unknownNode(let id): "there is no node \(id)"
-        case .tooFewLeft: shortReason
+        case .tooFewLeft, .excluded: shortReason
         }
     }
 
@@ -88,6 +88,7 @@ extension MembershipRefusal {
         case .notYet(let refusal): refusal.explanation
         case .witnessNeedsEven(let holders): Reconfiguration.Refusal.witnessNeedsEvenVoters.explanation + ", of which there are \(holders)"
         case .idTaken, .hasOtherID, .noSuchID, .isMaster, .otherKind, .secondWitness, .removed, .tooMany, .unwritable, .unknownNode: "\(self)"
+        case .excluded: "the master was promoted by force, and has yet to settle with this node whose writes are kept"
         case .tooFewLeft(let away):
             "too few of the remaining nodes are reachable: node \(away.map { "\($0)" }.joined(separator: ", node ")) is away; "
                 + "bring it back or remove it first"
@@ -99,7 +100,7 @@ extension MembershipRefusal {
     /// Whether a later retry may succeed.
     package var isTemporary: Bool {
         switch self {
-        case .notYet, .witnessNeedsEven, .tooFewLeft: true
+        case .notYet, .witnessNeedsEven, .tooFewLeft, .excluded: true
         case .idTaken, .hasOtherID, .noSuchID, .isMaster, .otherKind, .secondWitness, .removed, .tooMany, .unwritable, .unknownNode: false
         }
     }

@@ -32,8 +32,13 @@ extension NodeDirectory {
         package var hasPartialBinlog = false
         /// Whether the node was removed from its cluster.
         package var isRemoved = false
-        /// Whether the node yielded to a rival master. It neither votes nor campaigns until its log is a prefix of another master's.
+        /// Whether the node gave way after a split. It neither votes nor campaigns until it has caught up with a master.
         package var yieldedToRival = false
+        /// The last forced promotion whose side this node has left.
+        package var undonePromotion: WriterID?
+        /// On the side of a forced promotion, a position up to which no client has written there.
+        package var unwrittenThrough: Position?
+        package var cutOffWrites: CutOffWrites?
         /// The master for which an operator has paused failover. No other node campaigns unless it is asked to.
         package var failoverPausedFor: NodeID?
         /// On a witness, the nodes that it may vote for.
@@ -59,7 +64,11 @@ extension NodeDirectory.State {
             isRemoved ? "removed=yes" : nil, hasPartialBinlog ? "partial=yes" : nil,
             yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" }, failoverPausedFor.map { "paused=\($0)" },
         ]
-        return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"] + known.compactMap { $0 }).map { $0 + "\n" }.joined()
+        let afterSplit: [String?] = [
+            undonePromotion.map { "undone=\($0.serverID)" }, unwrittenThrough.map { "unwritten=\($0)" }, cutOffWrites.map { "cutoff=\($0.text)" },
+        ]
+        return (["uuid=\(uuid)", "role=\(role.rawValue)", "cluster=\(clusterName)"] + (known + afterSplit).compactMap { $0 }).map { $0 + "\n" }
+            .joined()
     }
 
     /// An unparsable value is an error and is never treated as absent.
@@ -101,6 +110,9 @@ extension NodeDirectory.State {
         isRemoved = try flag("removed")
         hasPartialBinlog = try flag("partial")
         yieldedToRival = try flag("gaveway")
+        undonePromotion = try value("undone") { UInt32($0).flatMap(WriterID.init(server:)) }
+        unwrittenThrough = try position("unwritten")
+        cutOffWrites = try value("cutoff") { CutOffWrites(text: $0) }
         failoverPausedFor = try value("paused") { NodeID($0) }
         inSyncRecord = try value("insync") { InSyncRecord(text: String($0)) }
     }

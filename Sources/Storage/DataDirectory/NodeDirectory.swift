@@ -157,6 +157,18 @@ package import SystemIO
     /// The flag must be durable before the node steps down for a rival master.
     package func store(gaveWay: Bool) throws(SystemError) { if state.yieldedToRival != gaveWay { try store { $0.yieldedToRival = gaveWay } } }
 
+    /// Records in one step that this node gives way after a split, which promotion it leaves, and which writes it gives up.
+    package func storeGivingWay(undoing promotion: WriterID?, _ writes: CutOffWrites?) throws(SystemError) {
+        try store { ($0.yieldedToRival, $0.undonePromotion, $0.cutOffWrites) = (true, promotion ?? $0.undonePromotion, $0.cutOffWrites ?? writes) }
+    }
+
+    package func store(unwrittenThrough position: Position) throws(SystemError) { try store { $0.unwrittenThrough = position } }
+
+    /// The record must be durable before the writes are removed. Nil clears it.
+    package func store(cutOff writes: CutOffWrites?) throws(SystemError) {
+        if state.cutOffWrites != writes { try store { $0.cutOffWrites = writes } }
+    }
+
     /// Must be called before the database accepts its first write.
     package func storeWasMaster() throws(SystemError) {
         guard !state.wasMaster else { return }

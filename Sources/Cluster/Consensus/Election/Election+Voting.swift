@@ -10,7 +10,9 @@ extension Election {
         if request.kind != .preVote, isHeard, isKnown, request.epoch > epoch { actions = adoptEpoch(request.epoch, nowMs: nowMs) }
         // Failover Rule 1: the candidate's log must be at least as up to date. Rule 7: a witness has no log and uses its in-sync set.
         let isUpToDate = standing.inSyncCandidates?.contains(candidate) ?? (request.logEnd >= standing.logEndMinForVote)
-        let isFit = isHeard && isKnown && isVoter(candidate, request, standing) && isUpToDate
+        let isEligible = isHeard && isKnown && isVoter(candidate, request, standing)
+        let isFit = isEligible && isUpToDate
+        if isEligible, !isUpToDate, request.kind == .preVote { candidatesBehind[candidate] = nowMs }
         let isGranted = isFit && (request.kind == .preVote ? request.epoch > epoch : canVote(for: candidate, in: request.epoch))
         if isGranted, request.kind != .preVote { actions += grantVote(candidate, nowMs: nowMs) }
         let reply = VoteReply(isPreVote: request.kind == .preVote, asked: request.epoch, epoch: epoch, isGranted: isGranted)
@@ -30,7 +32,7 @@ extension Election {
             round.votes.insert(voter)
             stage = .preCandidate(round)
             // This node's state may have changed since it sent the pre-vote, so check its eligibility again.
-            return round.isWon && standing.mayCampaign(ownID) ? campaign(.vote, nowMs: nowMs, standing: standing) : []
+            return round.isWon && mayCampaign(standing, nowMs: nowMs) ? campaign(.vote, nowMs: nowMs, standing: standing) : []
         case .candidate(var round) where !reply.isPreVote && reply.requestedEpoch == epoch:
             round.votes.insert(voter)
             stage = .candidate(round)
@@ -39,6 +41,13 @@ extension Election {
         case .preCandidate, .candidate, .follower, .leader: return []
         }
     }
+
+    func mayCampaign(_ standing: VoterState, nowMs: Int) -> Bool {
+        standing.mayCampaign(ownID) && !(standing.onlyRelaysLog && waitingCandidates(nowMs).isEmpty)
+    }
+
+    /// A candidate repeats its pre-vote at least once per election timeout, so one that has been silent for three has gone.
+    private func waitingCandidates(_ nowMs: Int) -> [NodeID] { candidatesBehind.filter { nowMs - $0.value < 3 * electionTimeoutMs }.keys.sorted() }
 
     /// Leader stickiness: a node that believes a leader is active does not help candidates to depose it. (Raft dissertation, 4.2.3)
     private func hasActiveLeader(_ nowMs: Int) -> Bool { isLeader || lastLeaderContactMs.map { nowMs - $0 < electionTimeoutMs } ?? false }
@@ -80,6 +89,7 @@ extension Election {
             stage = .preCandidate(round)
         } else {
             hardState = HardState(epoch: epoch.next, votedFor: ownID)
+            logRecipients = standing.onlyRelaysLog ? waitingCandidates(nowMs) : []
             stage = .candidate(round)
             actions.append(.persist(hardState))
             if round.isWon { return actions + becomeLeader(nowMs: nowMs) }
@@ -91,7 +101,7 @@ extension Election {
 
     mutating func becomeLeader(nowMs: Int) -> [Action] {
         stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs))
-        (hasDeferredCampaign, campaignCount, transferBeganMs) = (false, 0, nil)
+        (hasDeferredCampaign, campaignCount, transferBeganMs, outbidBeganMs, candidatesBehind) = (false, 0, nil, nil, [:])
         return [.lead(epoch)]
     }
 

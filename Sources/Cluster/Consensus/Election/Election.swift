@@ -53,6 +53,12 @@ package struct Election: Sendable {
     var campaignCount = 0
     /// When this node last offered or accepted a leadership transfer. It is nil once the transfer has produced a leader.
     var transferBeganMs: Int?
+    /// When this node stepped down in order to be elected in a later epoch. It is nil once there is a leader.
+    var outbidBeganMs: Int?
+    /// The candidates that this node refused only because its log is longer, each with the time of its last request.
+    var candidatesBehind: [NodeID: Int] = [:]
+    /// The candidates for which this node runs a `LogRelay` if it wins its current campaign. Empty if it would serve as master.
+    package internal(set) var logRecipients: [NodeID] = []
     var random: SplitMix64
 
     /// - Parameters:
@@ -99,11 +105,11 @@ package struct Election: Sendable {
         }
         let alone = standing.configuration.voters == [ownID]
         guard nowMs >= electionDeadlineMs || alone else { return [] }
-        guard standing.mayCampaign(ownID) else {
+        guard mayCampaign(standing, nowMs: nowMs) else {
             resetElectionTimer(nowMs)
             return forgetLeader()
         }
-        if standing.campaignsLast, !hasDeferredCampaign, !alone {
+        if standing.campaignsLast || standing.onlyRelaysLog, !hasDeferredCampaign, !alone {
             // Every node detects a silent leader within 1.2 timeouts. Waiting one extra timeout lets all other nodes campaign first.
             (hasDeferredCampaign, electionDeadlineMs) = (true, nowMs + electionTimeoutMs)
             return forgetLeader()
@@ -119,7 +125,8 @@ package struct Election: Sendable {
         if leader != id { actions.append(.follow(leader: id, epoch)) }
         stage = .follower(leader: id)
         lastLeaderContactMs = nowMs
-        (hasDeferredCampaign, campaignCount, transferBeganMs) = (false, 0, nil)
+        (hasDeferredCampaign, campaignCount, transferBeganMs, outbidBeganMs) = (false, 0, nil, nil)
+        if !candidatesBehind.isEmpty { candidatesBehind = [:] }
         resetElectionTimer(nowMs)
         return actions
     }
@@ -153,13 +160,30 @@ package struct Election: Sendable {
     /// This node remains the leader unless and until `target` is elected.
     package mutating func transferLeadership(to target: NodeID, nowMs: Int) -> [Action] {
         guard isLeader, target != ownID else { return [] }
-        transferBeganMs = nowMs
+        if logRecipients.isEmpty { transferBeganMs = nowMs }
         return [.send(.timeoutNow(epoch), to: target)]
     }
 
     /// Whether a recent leadership transfer to or from this node has not produced a leader yet. The node should then campaign even without
     /// automatic failover, because a late vote or a longer log would otherwise leave the cluster without a leader.
     package func isTransferUnfinished(nowMs: Int) -> Bool { transferBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false }
+
+    /// Steps down in order to be elected after `other`, an epoch of the side that has lost a split.
+    package mutating func outbid(_ other: Epoch, nowMs: Int) -> [Action] {
+        guard isLeader, other >= epoch else { return [] }
+        let actions: [Action] = other > epoch ? adoptEpoch(other, nowMs: nowMs) : stopLeading(.newerEpoch(other), nowMs: nowMs)
+        (outbidBeganMs, electionDeadlineMs) = (nowMs, nowMs)
+        return actions
+    }
+
+    /// Whether this node should campaign even without automatic failover, because it stepped down only to `outbid` another epoch.
+    package func isOutbidding(nowMs: Int) -> Bool { outbidBeganMs.map { nowMs - $0 < Self.transferMsMax } ?? false }
+
+    /// Whether this node leads, and a majority has answered it within the last election timeout.
+    package func hasMajorityContact(_ configuration: Configuration, nowMs: Int) -> Bool {
+        guard case .leader(let contact) = stage, let heardMs = contact.lastMajorityContactMs(configuration) else { return false }
+        return heardMs >= nowMs - electionTimeoutMs
+    }
 
     /// Makes this node leader of its epoch without an election: for the first master, or one that resumes in a cluster without elections.
     package mutating func leadUnelected(nowMs: Int) { stage = .leader(LeaderContact(own: ownID, sinceMs: nowMs, voters: [ownID])) }
@@ -171,7 +195,7 @@ package struct Election: Sendable {
 
     /// Makes this node leader of a new epoch without votes, at an operator's request. Entries that only other nodes have are lost.
     package mutating func leadByForce(nowMs: Int) -> [Action] {
-        hardState = HardState(epoch: epoch.next, votedFor: ownID)
+        (hardState, logRecipients) = (HardState(epoch: epoch.next, votedFor: ownID), [])
         return [.persist(hardState)] + becomeLeader(nowMs: nowMs)
     }
 

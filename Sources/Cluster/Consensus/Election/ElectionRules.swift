@@ -20,6 +20,11 @@ package struct ElectionRules: Sendable {
         isFailoverAutomatic && configuration.voters.count >= 3 && isElectionSafe(configuration)
     }
 
+    /// Whether a master may have acknowledged a write that its successor lacks, even without a forced promotion.
+    package func mayLoseAcknowledgedWrites(_ configuration: Configuration) -> Bool {
+        configuration.witness == nil && !configuration.allowsFailover(copies: requiredCopies(configuration.dataVoters.count), mayLoseWrites: false)
+    }
+
     /// Whether an elected node has every acknowledged write, or the operator accepts that it may not.
     package func isElectionSafe(_ configuration: Configuration) -> Bool {
         // Every in-sync node stores each write, and the witness votes only for in-sync nodes.

@@ -8,8 +8,10 @@ package enum StepDownReason: Equatable, Sendable {
     case quorumLost
     /// Another node leads the same epoch. This happens only if a data directory, and the vote stored in it, was copied or rolled back.
     case otherLeader(NodeID)
-    /// An operator promoted this node by force, and the excluded nodes have a master of their own.
+    /// A forced promotion split the cluster, and this node's side gives way to the side of the given node.
     case othersWentOn(NodeID)
+    /// The node led only to hand its log over, and no other node took it.
+    case noSuccessor
     case databaseFailed
     case removed
     case stopping

@@ -14,19 +14,28 @@ package struct VoterState: Equatable, Sendable {
     /// The database cannot currently apply the whole log, so the node campaigns only if no other node is elected. It does campaign then,
     /// because it may be the only node that can send the complete log to the others.
     package let campaignsLast: Bool
+    /// The node may not be master. It campaigns only if its log is why another candidate can't win, and then runs a `LogRelay`.
+    package let onlyRelaysLog: Bool
     /// On a witness, the nodes that it may vote for regardless of their logs. Nil on a data node.
     package let inSyncCandidates: [NodeID]?
 
     package init(
         logEnd: LogEnd, acknowledged: LogEnd = .start, configuration: Configuration, isElectable: Bool, campaignsLast: Bool = false,
-        trusted: [NodeID]? = nil
+        onlyRelaysLog: Bool = false, trusted: [NodeID]? = nil
     ) {
+        self.onlyRelaysLog = onlyRelaysLog
         self.inSyncCandidates = trusted
         self.logEnd = logEnd
         self.acknowledgedLogEnd = acknowledged
         self.configuration = configuration
         self.isElectable = isElectable
         self.campaignsLast = campaignsLast
+    }
+
+    /// Returns the state of a node that has given way after a split and has not caught up since, so that its log proves nothing.
+    /// Such a node abstains, unless the only other voter needs its vote: no third node can have led then.
+    package static func yielded(_ configuration: Configuration) -> VoterState? {
+        configuration.voters.count == 2 ? VoterState(logEnd: .start, configuration: configuration, isElectable: false) : nil
     }
 
     package var hasLostAckedEntries: Bool { logEnd < acknowledgedLogEnd }

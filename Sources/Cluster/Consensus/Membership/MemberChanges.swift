@@ -173,14 +173,23 @@ package struct MemberChanges: Sendable {
         return try changeMembers(to: configuration.members.map { $0.id == id ? $0.withKind(.voter) : $0 }, list.removedMembers, facts)
     }
 
+    /// An excluded node has joined the forced side, so it may be admitted from now on.
+    package mutating func endExclusion(of id: NodeID, _ facts: ClusterView) throws(MembershipRefusal) -> [Action] {
+        guard var split = list.split, split.excluded.remove(id) != nil else { return [] }
+        return try changeMembers(to: configuration.members, list.removedMembers, facts, split: split)
+    }
+
     private mutating func changeMembers(
-        to members: [Member], _ removed: [MemberList.RemovedMember], _ facts: ClusterView
+        to members: [Member], _ removed: [MemberList.RemovedMember], _ facts: ClusterView, split changed: Split? = nil
     ) throws(MembershipRefusal) -> [Action] {
-        let isForced = list.isFromForcedPromotion && !installedBy.isSuperset(of: members.map(\.id))
+        let split: Split? = changed ?? list.split
+        let isForced: Bool =
+            split.map { split in members.contains { split.excluded.contains($0.id) } }
+            ?? (list.isFromForcedPromotion && !installedBy.isSuperset(of: members.map(\.id)))
         guard var reconfiguration else {
             let next = nextConfiguration(members)
             if configuration.witness != nil, next.dataVoters != configuration.dataVoters { throw .notYet(.blockedByWitness) }
-            let list = MemberList(next, removed: removed, isForced: isForced)
+            let list = MemberList(next, removed: removed, isForced: isForced, split: split)
             if facts.rules.allowsElections(next) { return beginReconfiguring(list, marker: facts.logEnd) }
             adoptList(list)
             return [.install(self.list), .distributeList]
@@ -192,7 +201,7 @@ package struct MemberChanges: Sendable {
         }
         self.reconfiguration = reconfiguration
         othersMayElect = !facts.rules.allowsElections(reconfiguration.configuration)
-        adoptList(MemberList(reconfiguration.configuration, removed: removed, isForced: isForced))
+        adoptList(MemberList(reconfiguration.configuration, removed: removed, isForced: isForced, split: split))
         return [.install(list), .distributeList]
     }
 

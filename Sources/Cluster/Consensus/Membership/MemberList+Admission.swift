@@ -34,6 +34,8 @@ package enum MembershipRefusal: Error, Equatable, Sendable {
     case secondWitness(NodeID, at: String)
     /// The node was removed from the cluster.
     case removed(NodeID)
+    /// A forced promotion excluded the node, and it has not joined the forced side yet.
+    case excluded
     case tooMany
     /// The UUID or address cannot be stored as a field in a line of text.
     case unwritable
@@ -59,6 +61,7 @@ extension MemberList {
         guard Self.isValidField(uuid), Self.isValidField(applicant.address), let address = NodeAddress(applicant.address) else { throw .unwritable }
         if let gone = removedMembers.first(where: { $0.uuid == uuid }) { throw .removed(gone.id) }
         if let known = configuration.members.first(where: { $0.uuid == uuid }) {
+            guard split?.excluded.contains(known.id) != true else { throw .excluded }
             if let wanted = applicant.requestedID, wanted != known.id { throw .hasOtherID(known.id) }
             guard (known.kind == .witness) == applicant.isWitness else { throw .otherKind(known.id) }
             return Member(id: known.id, uuid: uuid, address: address, kind: known.kind)

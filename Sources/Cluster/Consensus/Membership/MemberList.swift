@@ -19,18 +19,21 @@ package struct MemberList: Hashable, Sendable {
     package let removedMembers: [RemovedMember]
     /// A forced promotion excluded some members, which may have a master of their own. Stays set until all members have the list.
     package let isFromForcedPromotion: Bool
+    /// The last forced promotion in this list's past.
+    package let split: Split?
 
-    package init(_ configuration: Configuration, removed: [RemovedMember] = [], isForced: Bool = false) {
+    package init(_ configuration: Configuration, removed: [RemovedMember] = [], isForced: Bool = false, split: Split? = nil) {
         self.configuration = configuration
         self.removedMembers = removed
         self.isFromForcedPromotion = isForced
+        self.split = split
     }
 
     /// The list of a node that does not know its cluster yet.
     package static let unknown = MemberList(.unknown)
 
     package func with(_ configuration: Configuration, isForced: Bool? = nil) -> MemberList {
-        MemberList(configuration, removed: removedMembers, isForced: isForced ?? self.isFromForcedPromotion)
+        MemberList(configuration, removed: removedMembers, isForced: isForced ?? self.isFromForcedPromotion, split: split)
     }
 
     /// Whether the list contains this exact node, with the same ID and the same data directory UUID.

@@ -35,6 +35,7 @@ import MariaDBConnector
         """
 
     let control: ControlConnection
+    let unlogged: ControlConnection
 
     /// - Parameter opensMemoryTables: pass true on a slave. The server would otherwise log a TRUNCATE on each MEMORY table's first use.
     package func createNodeTables(opensMemoryTables: Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
@@ -52,8 +53,6 @@ import MariaDBConnector
     }
 
     private func runUnlogged(_ statements: [String], _ done: @escaping LocalDatabase.ResultHandler<Void>) {
-        control.runInOrder(["SET SESSION sql_log_bin=0"] + statements) { result in
-            control.runInOrder(["SET SESSION sql_log_bin=1"]) { restored in done(result.flatMap { restored }) }
-        }
+        unlogged.runInOrder(statements, done: done)
     }
 }

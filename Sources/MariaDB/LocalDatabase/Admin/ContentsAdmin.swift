@@ -17,6 +17,7 @@ package import MariaDBServer
         """
 
     let control: ControlConnection
+    let unlogged: ControlConnection
 
     /// Reads the phase of the last import. It is nil if there has been none.
     package func readImportPhase(_ done: @escaping LocalDatabase.ResultHandler<String?>) {
@@ -45,16 +46,13 @@ package import MariaDBServer
     ///
     /// - Parameter isWanted: called just before the first DROP. If it returns false, nothing is dropped.
     package func dropAllDatabases(if isWanted: @escaping @LoopActor () -> Bool, done: @escaping LocalDatabase.ResultHandler<Void>) {
-        let finish: LocalDatabase.ResultHandler<Void> = { result in
-            control.runInOrder(["SET SESSION sql_log_bin=1, foreign_key_checks=1"]) { restored in done(result.flatMap { restored }) }
-        }
         // Trusting function creators is safe: the snapshot's source server accepted these functions, and their effects are logged as rows.
-        let before = ["STOP SLAVE", "SET GLOBAL log_bin_trust_function_creators=1", "SET SESSION sql_log_bin=0, foreign_key_checks=0"]
-        control.runInOrder(before) { result in
-            guard case .success = result else { return finish(result) }
+        control.runInOrder(["STOP SLAVE", "SET GLOBAL log_bin_trust_function_creators=1"]) { result in
+            guard case .success = result else { return done(result) }
             control.query("SELECT schema_name FROM information_schema.schemata WHERE schema_name NOT IN \(Self.systemSchemasSQL)") { found in
-                guard case .success(let names) = found, isWanted() else { return finish(found.map { _ in () }) }
-                control.runInOrder(names.rows.compactMap { $0.first ?? nil }.map { "DROP DATABASE \(Quoting.identifier($0))" }, done: finish)
+                guard case .success(let names) = found, isWanted() else { return done(found.map { _ in () }) }
+                let drops: [String] = names.rows.compactMap { $0.first ?? nil }.map { "DROP DATABASE \(Quoting.identifier($0))" }
+                unlogged.runInOrder(drops.map { "SET STATEMENT foreign_key_checks=0 FOR " + $0 }, done: done)
             }
         }
     }

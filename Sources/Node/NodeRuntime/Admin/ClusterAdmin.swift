@@ -11,6 +11,7 @@ import Master
 import Monitoring
 import NodeCore
 import NodeLogging
+import PeerProtocol
 import SessionRuntime
 import Slave
 import Telemetry
@@ -66,6 +67,11 @@ import Telemetry
             case .switchover(let id): switchOver(to: id, done: done)
             case .pause: failoverPause.setOnAllNodes(true, done: done)
             case .resume: failoverPause.setOnAllNodes(false, done: done)
+            case .acknowledge:
+                node.monitor.queryAllMembers(.acknowledge) { answers in
+                    let cleared: [NodeID] = answers.filter { $0.rows?.isEmpty == false }.map(\.node)
+                    done(.success(.acknowledged(cleared, unanswered: answers.filter { $0.rows == nil }.map(\.node))))
+                }
             case .reload: done(.success(try process.reload()))
             case .restart:
                 try process.restart()
@@ -138,6 +144,7 @@ import Telemetry
             done(result)
         }
         node.importKeeper.stopWorker()
+        node.verifier.endBackgroundWork()
         switchover?.begin()
     }
 

@@ -10,6 +10,7 @@ import NodeCore
 import NodeLogging
 import PeerProtocol
 import PeerTransport
+import ReplicationLog
 import Slave
 import SystemIO
 
@@ -22,6 +23,7 @@ import SystemIO
 @LoopActor final class ManualPromotion {
     private static let tickMs = 10
     private static let takeoverMsMax = 60_000
+    private static let syncMsMax: Int = 10_000
     private static let logUnknownError = ReplyError(.notReady, "this node's log is not known yet; try again")
 
     let isForced: Bool
@@ -87,14 +89,36 @@ import SystemIO
         context.loop.after(milliseconds: Self.tickMs) { [self] in countVotes(reached, copies) }
     }
 
-    /// The unreachable voters become learners (non-voting members), and vote again once they have caught up.
+    /// Waits until this node's disk has its log. Until then, a voter that is about to be dropped may have the only durable copy.
     private func leadWithoutAbsentVoters(_ reached: Set<NodeID>, isSafe: Bool) {
+        deadlineMs = EventLoop.nowMs() + Self.syncMsMax
+        leadOnceSynced(reached, isSafe: isSafe, epoch: elections.epoch)
+    }
+
+    private func leadOnceSynced(_ reached: Set<NodeID>, isSafe: Bool, epoch: Epoch) {
+        if elections.isLeader { return waitUntilServing() }
+        guard let journal = node.roles.current.slave?.journal, elections.epoch == epoch, let promoted = WriterID(epoch: epoch.next, node: context.id)
+        else { return finish(.failure(ReplyError(.notReady, "another election has begun, so nothing was changed; see .status"))) }
+        if journal.durablePosition >= journal.writtenPosition { return lead(as: promoted, reached, isSafe: isSafe) }
+        guard EventLoop.nowMs() < deadlineMs else {
+            return finish(.failure(ReplyError(.notReady, "this node's journal can't be synced, so nothing was changed; see .status")))
+        }
+        context.loop.after(milliseconds: Self.tickMs) { [self] in leadOnceSynced(reached, isSafe: isSafe, epoch: epoch) }
+    }
+
+    /// The other members become learners (non-voting members), and vote again once they have joined this node and caught up.
+    private func lead(as promoted: WriterID, _ reached: Set<NodeID>, isSafe: Bool) {
         let away = configuration.voters.filter { !reached.contains($0) }
-        let members = configuration.members.map { away.contains($0.id) ? $0.withKind(.learner) : $0 }
-        let stamp = ConfigurationStamp(epoch: elections.epoch.next, version: configuration.stamp.version + 1)
+        let end: Position = logEnd ?? .start
+        let forced: MemberList = context.membership.list.forcing(
+            promoted, firstEpochAtRisk: isSafe ? promoted.epoch : LogEnd(end).epoch, nowUnixMs: Int(WallClock.unixTimeMs()))
         do throws(SystemError) {
+            if let own = node.roles.voterState, own.hasLostAckedEntries || configuration.nodeWithLostWrites(own, peerStatuses) != nil {
+                try CutOffAlarm(context).raise(after: end, why: "a disk lost them, and an operator forced a promotion without them")
+            }
             if !isSafe { try node.backup.prepareForcedPromotion() }
-            try node.members.store(context.membership.list.with(Configuration(stamp: stamp, members: members), isForced: !away.isEmpty))
+            try node.members.store(forced)
+            try context.directory.store(gaveWay: false)
         } catch {
             return finish(.failure(ReplyError(.notReady, "the list of members could not be stored (\(error)), so nothing was changed")))
         }

@@ -83,6 +83,7 @@ import StatementGate
             storeAndCheck(assignments, admin, isForClient: true) { [self] error in
                 finish()
                 context.loop.cancel(timer)
+                if !assignments.isEmpty { context.appliedPosition.recordCommitForClient() }
                 pending.take()?(error.map { Self.notStored($0.messageText) })
             }
         }

@@ -183,7 +183,8 @@ import Slave
             "somebody wrote to this slave's database past its node, and those writes will be lost. Write through a node",
             ["last": "\(write)", "do": advice])
         guard database.isPrivate, let slave = node.roles.current.slave, !slave.isTakingSnapshot else { return }
-        do throws(ReplyError) { try slave.rebuilder.forceRebuild("a client wrote directly to its database, past its node") } catch {
+        do throws(ReplyError) { try slave.rebuilder.forceRebuild("a client wrote directly to its database, past its node", isAutomatic: true) } catch
+        {
             log.error("this slave can't be rebuilt yet", ["why": error.messageText])
         }
     }

@@ -92,7 +92,10 @@ import TableChecksums
         switch request {
         case .election(let request):
             guard let id = NodeID(rawValue: peer.id) else { return sendReply(unknown) }
-            let replies = node.elections.handleRequest(request, from: id, uuid: peer.uuid)
+            let replies: [ElectionReply] =
+                if case .claim(let claim, let list) = request { node.splitResponder.answer(claim, listText: list, from: id, uuid: peer.uuid) } else {
+                    node.elections.handleRequest(request, from: id, uuid: peer.uuid)
+                }
             sendReply(replies.isEmpty ? .requestFailed([]) : .response(replies.map(\.fields)))
         case .kill(let kill): node.clients.perform(kill) { [weak self] in self?.sendReply(.response($0.rows)) }
         case .processes:
@@ -109,7 +112,9 @@ import TableChecksums
     }
 
     private func answer(_ request: VerifyRequest) {
-        guard let worker = worker ?? node.verifier.acquireWorker() else { return sendReply(.requestFailed(VerifyError.busy.wireFields)) }
+        guard let worker = worker ?? node.verifier.acquireWorker(isBackground: request == .beginInBackground) else {
+            return sendReply(.requestFailed(VerifyError.busy.wireFields))
+        }
         self.worker = worker
         Task {
             do throws(VerifyError) {

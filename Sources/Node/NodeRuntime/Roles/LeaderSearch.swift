@@ -33,10 +33,16 @@ import Slave
         for other in others {
             node.elections.sendRequest(other.id, .peerStatus) { [self] replies in
                 answers[other.id] = .some(replies?.peerStatus)
-                if let members = replies?.memberList { node.members.install(members, isFromMaster: false) }
+                if let members = replies?.memberList { adopt(members, of: other.id, undone: replies?.side?.undone) }
                 if answers.count == others.count { handlePeerStatuses(answers, of: others) }
             }
         }
+    }
+
+    /// A follower of a forced master gives way when it learns that a node of its side has done so.
+    private func adopt(_ members: String, of id: NodeID, undone: WriterID?) {
+        guard let undone, undone == context.splitSide.split?.id else { return node.members.install(members, isFromMaster: false) }
+        if let list = Membership.parse(members) { node.splitParty.giveWay(to: id, list: list, losingWritesAfter: nil) }
     }
 
     private func handlePeerStatuses(_ answers: [NodeID: PeerStatus?], of others: [Member]) {

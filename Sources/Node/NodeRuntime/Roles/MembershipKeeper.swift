@@ -47,8 +47,9 @@ import SystemIO
         // Ignore member lists until the master has admitted this node and assigned its ID.
         guard directory.state.id != nil else { return }
         let list = Membership.parse(text)
-        // Accept the member list of a forced promotion only from the promoted master itself.
-        if let list, list.isFromForcedPromotion, !context.membership.list.isFromForcedPromotion, !isFromMaster { return }
+        if let list, !context.splitSide.mayInstall(list, isFromMaster: isFromMaster) { return }
+        // Release 0.2.0 does not say whom it excludes, so accept its forced list only from the promoted master itself.
+        if let list, list.isFromForcedPromotion, list.split == nil, !context.membership.list.isFromForcedPromotion, !isFromMaster { return }
         if case .master = node.roles.current {
             // A leader keeps its own list. It steps down if the received list has a later epoch.
             if let list { node.elections.observeEpoch(list.configuration.stamp.epoch) }

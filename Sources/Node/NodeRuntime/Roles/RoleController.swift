@@ -93,6 +93,8 @@ import Telemetry
     private var mayLeadUnelected: Bool {
         let state = directory.state
         guard !state.yieldedToRival else { return false }
+        // A forced master that stopped during its takeover has part of its log in the journal, which only another takeover applies.
+        guard state.wasMaster || context.membership.list.split == nil else { return false }
         let start = UnelectedLeadership(
             isBootstrapNode: context.settings.role == .master, wrote: state.wasMaster, hardState: state.hardState,
             mayLackWhatItSent: directory.mayHaveLostSentWrites, othersMayElect: state.othersMayElect, isUnsettled: state.inDoubtWritesEnd != nil)
@@ -108,12 +110,18 @@ import Telemetry
     private func findLaterEpoch(_ done: @escaping @LoopActor (Bool) -> Void) {
         let (others, before) = (node.members.otherMembers, elections.epoch)
         guard !others.isEmpty else { return done(false) }
-        var left = others.count
+        var (left, isExcluded) = (others.count, false)
         for other in others {
-            elections.sendRequest(other.id, .peerStatus) { [self] replies in
-                if let epoch = replies?.peerStatus?.epoch, epoch > before { elections.observeEpoch(epoch) }
+            // A node on the other side of a split is not asked. If it is a forced master, its answer still keeps this node from leading.
+            let send = context.splitSide.excludes(other.id) ? elections.sendRequest : elections.sendRequestToAnySide
+            send(other.id, .peerStatus) { [self] replies in
+                if replies?.memberList.flatMap(Membership.parse).map(context.splitSide.isOutside) == true {
+                    isExcluded = true
+                } else if let epoch = replies?.peerStatus?.epoch, epoch > before {
+                    elections.observeEpoch(epoch)
+                }
                 left -= 1
-                if left == 0 { done(elections.epoch > before) }
+                if left == 0 { done(isExcluded || elections.epoch > before) }
             }
         }
     }
@@ -174,30 +182,23 @@ import Telemetry
         if case .master = current { startMasterDatabase() }
     }
 
-    /// Ends a split brain after this node was promoted by force. The node resigns, and does not vote until its log matches the rival master's.
-    func yieldLeadership(to rival: NodeID) {
-        do throws(SystemError) { try directory.store(gaveWay: true) } catch {
-            return context.log.error(
-                "this node must yield to the other nodes' master, but can't store that; trying again", ["master": "\(rival)", "error": "\(error)"])
-        }
-        context.log.logAndAudit(
-            "the others were only cut off, and went on with a master of their own: this node, made master by force, gives way; "
-                + "what it wrote without them is kept in \(directory.path)/cut-off", ["master": "\(rival)"], as: .error)
-        elections.resign(.othersWentOn(rival))
-    }
-
-    func logMatchesMaster() {
+    func caughtUpWithMaster() {
         do throws(SystemError) { try directory.store(gaveWay: false) } catch {
-            context.log.warning("this node cannot store that it may vote again, and abstains until its next link", ["error": "\(error)"])
+            context.log.warning("this node cannot store that it may vote again, and abstains until it can", ["error": "\(error)"])
         }
     }
 }
 
 extension RoleController: ElectionDelegate {
-    var voterState: VoterState? { voterState(isAsked: node.admin.promotion?.hasPolledPeers == true || elections.isTransferUnfinished) }
+    var voterState: VoterState? {
+        voterState(isAsked: node.admin.promotion?.hasPolledPeers == true || elections.isTransferUnfinished || mustLeadAgain)
+    }
+
+    /// Whether this node stepped down only to settle a split, or is the only voter after a forced promotion, so that no other node can lead.
+    private var mustLeadAgain: Bool { elections.isOutbidding || context.membership.list.split != nil && configuration.voters == [context.id] }
 
     func voterState(isAsked: Bool) -> VoterState? {
-        if directory.state.yieldedToRival, node.admin.promotion?.isForced != true { return nil }
+        if directory.state.yieldedToRival, node.admin.promotion?.isForced != true { return .yielded(configuration) }
         switch current {
         case .none: return nil
         case .master(let master): return VoterState(logEnd: LogEnd(master.logEnd), configuration: configuration, isElectable: false)
@@ -209,16 +210,22 @@ extension RoleController: ElectionDelegate {
             // A journal that has not been compared with the database yet may have to be reset, so the node should not campaign with it.
             let fits = replica.isReconciled || replica.isAwaitingInDoubtOutcome || replica.databaseStartFailure != nil
             // While failover is paused, only the master that it was paused for campaigns automatically.
-            let standsByItself = context.hasAutomaticFailover && directory.state.failoverPausedFor ?? context.id == context.id
+            let mayStand = context.clusterMayElect && directory.state.failoverPausedFor ?? context.id == context.id
             let candidacy = Candidacy(
-                isWanted: standsByItself || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
+                isWanted: mayStand || isAsked, hasConsistentLog: fits && slave.snapshot.hasConsistentLog, isStopping: context.isStopping)
             return VoterState(
                 logEnd: LogEnd(replica.logEnd), acknowledged: slave.logLossMonitor.acknowledgedLogEnd, configuration: configuration,
-                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe)
+                isElectable: candidacy.isElectable, campaignsLast: slave.cannotServe,
+                onlyRelaysLog: context.settings.failover.mode == .manual && !isAsked)
         }
     }
 
-    func epochBegan(_ epoch: Epoch) { leaderLink?.epochBegan(epoch) }
+    func epochBegan(_ epoch: Epoch) {
+        leaderLink?.epochBegan(epoch)
+        // The former master's scheduled verification may be holding this slave, which would delay a takeover.
+        node.verifier.endBackgroundWork()
+    }
+
     func install(members text: String) { node.members.install(text, isFromMaster: false) }
     func storeInSyncRecord(_ record: InSyncRecord) -> InSyncRecord? {
         if case .witness(let witness) = current { witness.storeInSyncRecord(record) } else { nil }
@@ -226,6 +233,7 @@ extension RoleController: ElectionDelegate {
 
     func startLeading(_ epoch: Epoch) {
         guard case .slave(let slave) = current else { return elections.resign(.stopping) }
+        context.isRelayingLog = !elections.logRecipients.isEmpty
         node.admin.failoverPause.masterChanged(to: context.id)
         slave.stop()
         retainFormerRole(slave)
@@ -250,6 +258,8 @@ extension RoleController: ElectionDelegate {
     }
 
     func stopLeading(_ epoch: Epoch, _ why: StepDownReason) {
+        context.isRelayingLog = false
+        node.verifier.endBackgroundWork()
         guard !context.isStopping else { return }
         context.log.logAndAudit("no longer master", ["epoch": "\(epoch)", "why": why.reason], as: .warning)
         switch current {
@@ -304,6 +314,7 @@ extension StepDownReason {
         case .quorumLost: "too few nodes answered for an election timeout"
         case .otherLeader(let id): "node \(id) leads in the same epoch"
         case .othersWentOn(let id): "the others went on with node \(id) as their master"
+        case .noSuccessor: "its failover.mode is manual, and no other node took its log over"
         case .databaseFailed: "its database failed"
         case .removed: "it was removed"
         case .stopping: "it stops, or can't write to its disk"

@@ -1,0 +1,69 @@
+package import ClusterModel
+
+/// The record of a forced promotion, which every member list of the forced side carries.
+///
+/// The promotion splits the cluster into the forced side and the excluded nodes, which may have a master of their own. The two sides
+/// exchange no epochs, votes, member lists or log entries until a `SplitVerdict` moves a node from one side to the other.
+package struct Split: Hashable, Sendable {
+    /// The promoted node and its epoch, which identify the promotion.
+    package let id: WriterID
+    /// The forced side's own writes begin in this epoch. It is earlier than that of `id` if an earlier split was still open.
+    package let firstEpoch: Epoch
+    /// The promoted node had every write that was acknowledged before this epoch.
+    package let firstEpochAtRisk: Epoch
+    /// The time of the promotion on the promoted node's clock.
+    package let beganAtUnixMs: Int
+    /// The nodes that have not joined the forced side. A node stays in this set if it is removed before it joins.
+    package internal(set) var excluded: Set<NodeID>
+
+    package init(id: WriterID, firstEpoch: Epoch, firstEpochAtRisk: Epoch, beganAtUnixMs: Int, excluded: Set<NodeID>) {
+        (self.id, self.firstEpoch, self.firstEpochAtRisk) = (id, firstEpoch, firstEpochAtRisk)
+        (self.beganAtUnixMs, self.excluded) = (beganAtUnixMs, excluded)
+    }
+
+    /// The fields, separated by dashes. The text has no dot and is not a number, so release 0.2.0 ignores it as part of a list's stamp.
+    package var text: String {
+        (["split", "\(id.serverID)", "\(firstEpoch)", "\(firstEpochAtRisk)", "\(beganAtUnixMs)"] + excluded.sorted().map { "\($0)" })
+            .joined(separator: "-")
+    }
+
+    package init?(text: some StringProtocol) {
+        let words: [String] = text.split(separator: "-").map { String($0) }
+        guard words.count >= 5, words[0] == "split", let id = UInt32(words[1]).flatMap(WriterID.init(server:)), let first = UInt64(words[2]),
+            let atRisk = UInt64(words[3]), let began = Int(words[4])
+        else { return nil }
+        let excluded: [NodeID] = words[5...].compactMap { NodeID($0) }
+        guard excluded.count == words.count - 5 else { return nil }
+        self.init(
+            id: id, firstEpoch: Epoch(rawValue: first), firstEpochAtRisk: Epoch(rawValue: atRisk), beganAtUnixMs: began, excluded: Set(excluded))
+    }
+}
+
+extension MemberList {
+    /// The members that have yet to join the forced side.
+    package var excludedMembers: [Member] { configuration.members.filter { split?.excluded.contains($0.id) == true } }
+
+    /// Returns the list with which a node leads without a majority. All other members are learners until they have joined it and caught up.
+    ///
+    /// - Parameter firstEpochAtRisk: The epoch of the node's last log entry, or its new epoch if it is known to have every acknowledged write.
+    package func forcing(_ promoted: WriterID, firstEpochAtRisk: Epoch, nowUnixMs: Int) -> MemberList {
+        let members: [Member] = configuration.members.map { $0.id == promoted.node ? $0 : $0.withKind(.learner) }
+        let open: Split? = excludedMembers.isEmpty ? nil : split
+        let next = Split(
+            id: promoted, firstEpoch: open?.firstEpoch ?? promoted.epoch,
+            firstEpochAtRisk: min(firstEpochAtRisk, open?.firstEpochAtRisk ?? firstEpochAtRisk), beganAtUnixMs: max(0, nowUnixMs),
+            excluded: Set(members.map(\.id)).union(split?.excluded ?? []).subtracting([promoted.node]))
+        let stamp = ConfigurationStamp(epoch: promoted.epoch, version: configuration.stamp.version + 1)
+        return MemberList(Configuration(stamp: stamp, members: members), removed: removedMembers, isForced: members.count > 1, split: next)
+    }
+
+    /// Returns the list with a `Split` if release 0.2.0 forced it and has left learners, which may have a master of their own.
+    package func addingMissingSplit(master: NodeID, nowUnixMs: Int) -> MemberList? {
+        let learners: [NodeID] = configuration.members.filter { $0.kind == .learner }.map(\.id)
+        guard isFromForcedPromotion, split == nil, !learners.isEmpty, let id = WriterID(epoch: configuration.stamp.epoch, node: master) else {
+            return nil
+        }
+        let added = Split(id: id, firstEpoch: .first, firstEpochAtRisk: .first, beganAtUnixMs: max(0, nowUnixMs), excluded: Set(learners))
+        return MemberList(configuration, removed: removedMembers, isForced: true, split: added)
+    }
+}

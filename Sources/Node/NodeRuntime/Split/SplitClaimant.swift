@@ -1,0 +1,142 @@
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import Master
+import NodeConfig
+import NodeCore
+import NodeLogging
+import PeerProtocol
+import PeerTransport
+import SessionRuntime
+import SystemIO
+
+/// The forced side of a split: its master asks each excluded member to join, and carries out the verdicts.
+@LoopActor final class SplitClaimant {
+    private static let drainMsMax: Int = 2000
+    private static let drainCheckMs: Int = 20
+    /// A master of release 0.2.0 counts as working once it has claimed to lead for this many election timeouts.
+    private static let steadyTimeouts: Int = 3
+
+    private let party: SplitParty
+    /// The client loops read `delaysWrites` while they are created, so they are looked up later.
+    private let clientLoops: @LoopActor () -> ClientLoops
+    private var nodesBeingAsked: Set<NodeID> = []
+    private var rivalTenures: [NodeID: Tenure] = [:]
+    /// The nodes that neither join nor make this side give way, each with the reason.
+    private var standoffs: [NodeID: String] = [:]
+    private var isRecordingUnwritten: Bool = false
+    /// Whether new writes wait, because this master gives way if none has been made.
+    private(set) var delaysWrites: Bool = false { didSet { clients.nodeChanged() } }
+
+    init(_ party: SplitParty, clients: @escaping @LoopActor () -> ClientLoops) { (self.party, clientLoops) = (party, clients) }
+
+    private var context: NodeContext { party.context }
+    private var elections: ElectionDriver { party.elections }
+    private var clients: ClientLoops { clientLoops() }
+
+    var healthProblem: String? { standoffs.min { $0.key < $1.key }?.value }
+
+    /// Call this several times per election timeout.
+    func tick() {
+        guard let claim = party.claim else { return standoffs = [:] }
+        if claim.lastWrite == nil { recordUnwritten() }
+        let excluded: [NodeID] = context.membership.list.excludedMembers.map(\.id)
+        standoffs = standoffs.filter { excluded.contains($0.key) }
+        for id in excluded where nodesBeingAsked.insert(id).inserted {
+            ask(id) { [self] in nodesBeingAsked.remove(id) }
+        }
+    }
+
+    private func ask(_ id: NodeID, done: @escaping @LoopActor () -> Void) {
+        elections.sendRequestToAnySide(id, .peerStatus) { [self] replies in
+            guard let replies, let status = replies.peerStatus, let claim = party.claim, let split = context.splitSide.split else {
+                standoffs[id] = nil
+                return done()
+            }
+            guard replies.side != nil else {
+                carryOut(earlierReleaseVerdict(status, claim, split), of: id, claim, epoch: status.epoch, history: nil, replies.memberList)
+                return done()
+            }
+            elections.sendRequestToAnySide(id, .claim(claim, memberList: context.membership.text)) { [self] replies in
+                if let (verdict, history) = replies?.verdict, let epoch = replies?.epoch {
+                    carryOut(verdict, of: id, claim, epoch: epoch, history: history, replies?.memberList)
+                }
+                done()
+            }
+        }
+    }
+
+    private func earlierReleaseVerdict(_ status: PeerStatus, _ claim: SplitClaim, _ split: Split) -> SplitVerdict {
+        let (nowMs, timeoutMs): (Int, Int) = (EventLoop.nowMs(), elections.electionTimeoutMs)
+        if status.isLeader { rivalTenures[status.id, default: Tenure(electionTimeoutMs: timeoutMs)].served(in: status.epoch, nowMs: nowMs) }
+        let ledMs: Int = rivalTenures[status.id]?.servedMs(nowMs: nowMs) ?? 0
+        // Without automatic failover, that master would not be elected again after this node's epoch has deposed it.
+        let mayLeadAgain: Bool = context.membership.configuration.members.count >= 3 && context.settings.failover.mode == .automatic
+        let verdict: SplitVerdict = status.verdict(on: claim, split, hasLedSteadily: ledMs >= Self.steadyTimeouts * timeoutMs)
+        if mayLeadAgain || verdict != .yield && verdict != .yieldIfUnwritten { return verdict }
+        return claim.lastWrite == nil ? .keepsWrites : status.epoch >= claim.epoch ? .outbid : .join
+    }
+
+    private func carryOut(_ verdict: SplitVerdict, of id: NodeID, _ claim: SplitClaim, epoch: Epoch, history: LogHistory?, _ listText: String?) {
+        guard let master = party.master, master.epoch == claim.epoch, !delaysWrites else { return }
+        standoffs[id] = nil
+        switch verdict {
+        case .wait: break
+        case .join: master.endExclusion(of: id)
+        case .outbid: elections.outbid(epoch)
+        case .keepsWrites:
+            standoffs[id] = """
+                Node \(id) has writes that this master lacks, and stays out while no client has written here since the forced promotion. \
+                The first write here discards them; to keep them, promote node \(id) instead.
+                """
+        case .yield, .yieldIfUnwritten:
+            guard let list = listText.flatMap(Membership.parse) else { return }
+            guard context.membership.list.mayYield else {
+                standoffs[id] = """
+                    There are two masters: node \(id) leads the nodes that a forced promotion excluded, and its side prevails. \
+                    Send clients there, and remove voters here until fewer than three are left.
+                    """
+                return
+            }
+            let kept: Position = history.flatMap { claim.history.resumePoint(for: $0) } ?? .start
+            guard verdict == .yieldIfUnwritten else {
+                party.giveWay(to: id, list: list, losingWritesAfter: kept)
+                return
+            }
+            delaysWrites = true
+            giveWayIfUnwritten(to: id, list, claim, deadlineMs: EventLoop.nowMs() + Self.drainMsMax)
+        }
+    }
+
+    /// Waits until no write is running, so that none is acknowledged between the check and the step down.
+    private func giveWayIfUnwritten(to id: NodeID, _ list: MemberList, _ claim: SplitClaim, deadlineMs: Int) {
+        clients.findActiveWork(endingReadersAfterMs: Self.drainMsMax / 2, holdsReplayable: false) { [self] work in
+            guard let now = party.claim, now.epoch == claim.epoch, now.lastWrite == claim.lastWrite, context.membership.list.mayYield,
+                EventLoop.nowMs() < deadlineMs
+            else { return delaysWrites = false }
+            guard work.isEmpty else {
+                context.loop.after(milliseconds: Self.drainCheckMs) { [self] in giveWayIfUnwritten(to: id, list, claim, deadlineMs: deadlineMs) }
+                return
+            }
+            party.giveWay(to: id, list: list, losingWritesAfter: nil)
+            delaysWrites = false
+        }
+    }
+
+    /// Stores that the log so far has only the node's own writes. After a restart, they could not be told from clients' writes.
+    private func recordUnwritten() {
+        guard let master = party.master, master.takeover == nil, !isRecordingUnwritten else { return }
+        let end: Position = master.logEnd
+        guard end != context.directory.state.unwrittenThrough, end != master.inheritedLogEnd else { return }
+        isRecordingUnwritten = true
+        // A client's commit is in the log before it is recorded as such, so no write may be running.
+        clients.findActiveWork(endingReadersAfterMs: .max, holdsReplayable: false) { [self] work in
+            isRecordingUnwritten = false
+            guard work.isEmpty, party.master === master, let claim = party.claim, claim.lastWrite == nil else { return }
+            do throws(SystemError) { try context.directory.store(unwrittenThrough: end) } catch {
+                context.log.warning("the node can't store that no client has written since the forced promotion", ["error": "\(error)"])
+            }
+        }
+    }
+}

@@ -1,0 +1,73 @@
+import ClusterModel
+import Consensus
+import DataDirectory
+import EventLoop
+import LocalDatabase
+import Master
+import NodeConfig
+import NodeCore
+import PeerProtocol
+import PeerTransport
+
+/// The excluded side of a split: answers the claims of a forced master, and joins it if `ExcludedNode` decides so.
+@LoopActor final class SplitResponder {
+    /// Claims arrive several times per election timeout, so an older one is from a master that has gone.
+    private static let claimLifetimeTimeouts: Int = 5
+
+    private let party: SplitParty
+    private var tenure: Tenure
+    private var refusedClaim: (master: NodeID, atMs: Int)?
+
+    init(_ party: SplitParty) { (self.party, tenure) = (party, Tenure(electionTimeoutMs: party.elections.electionTimeoutMs)) }
+
+    private var context: NodeContext { party.context }
+    private var elections: ElectionDriver { party.elections }
+
+    /// Call this several times per election timeout.
+    func tick() {
+        guard let master = party.master, master.takeover == nil, elections.hasMajorityContact else { return }
+        tenure.served(in: master.epoch, nowMs: EventLoop.nowMs())
+    }
+
+    var healthProblem: String? {
+        guard let (master, atMs) = refusedClaim, EventLoop.nowMs() - atMs < Self.claimLifetimeTimeouts * elections.electionTimeoutMs else {
+            return nil
+        }
+        return
+            "Node \(master) was promoted by force and lacks writes that this node has, so this node does not follow it before a client writes there."
+    }
+
+    /// Returns no rows if this node can't answer now.
+    func answer(_ claim: SplitClaim, listText: String, from id: NodeID, uuid: String) -> [ElectionReply] {
+        guard let list = Membership.parse(listText), let split = list.split, list.validationError(for: context.identity) == nil,
+            list.configuration.member(id)?.uuid == uuid, split.id != context.directory.state.undonePromotion, let history = party.history
+        else { return [] }
+        let verdict: SplitVerdict = decide(claim, split, list, history, from: id)
+        refusedClaim = verdict == .keepsWrites ? (id, EventLoop.nowMs()) : nil
+        return [.verdict(verdict, history), .epoch(elections.epoch), .memberList(context.membership.text)]
+    }
+
+    private func decide(_ claim: SplitClaim, _ split: Split, _ list: MemberList, _ history: LogHistory, from id: NodeID) -> SplitVerdict {
+        // This node has joined already, and the master missed the answer.
+        if context.membership.list.split?.id == split.id { return claim.epoch >= elections.epoch ? .join : .outbid }
+        let node = ExcludedNode(epoch: elections.epoch, history: history, role: role(toward: id), electionTimeoutMs: elections.electionTimeoutMs)
+        let verdict: SplitVerdict = node.decide(claim, split, list)
+        guard verdict == .join else { return verdict }
+        let kept: Position? = node.hasWrites(missingFrom: claim, split) ? claim.history.resumePoint(for: history) ?? .start : nil
+        guard party.giveWay(to: id, list: list, losingWritesAfter: kept) else { return .wait }
+        elections.recordLeaderContact(id, epoch: claim.epoch)
+        return .join
+    }
+
+    private func role(toward claimant: NodeID) -> ExcludedNode.Role {
+        guard let master = party.master else { return .follower(leader: elections.lastLeader.id, silentMs: elections.lastLeader.silentMs) }
+        // Of two voters, the master can be elected again with the vote of the one that gives way.
+        let needsNoOther: Bool = context.membership.configuration.voters.count == 2 && master.commitGate.requiredCopies == 1
+        let rival: Split? = context.splitSide.excludes(claimant) ? context.splitSide.split : nil
+        return .leader(
+            ExcludedNode.Leader(
+                isWorking: master.takeover == nil && (elections.hasMajorityContact || needsNoOther),
+                servedMs: master.takeover == nil ? tenure.servedMs(nowMs: EventLoop.nowMs()) : nil,
+                lastClientCommit: context.appliedPosition.lastClientCommit, rivalClaim: rival.map { ($0, party.claim?.lastWrite) }))
+    }
+}
