@@ -17,6 +17,25 @@ private func run(_ seed: UInt64, steps: Int, _ broken: BrokenRule? = nil) -> Sim
         #expect(sum.elections > 100 && sum.acknowledged > 1000 && sum.reads > 100 && sum.crashes > 100, "something happened at all")
     }
 
+    private func runSeeds(_ scenario: Scenario, count: UInt64, steps: Int) -> SimulationOutcome {
+        var sum = SimulationOutcome()
+        for seed in 0..<count {
+            let outcome = SimulatedCluster(SimulationOptions(seed: seed, steps: steps, scenario: scenario)).run()
+            if let violation = outcome.violation { Issue.record("seed \(seed), after \(outcome.events) events: \(violation)") }
+            sum.add(outcome)
+        }
+        return sum
+    }
+
+    @Test func `after a forced promotion the right side gives way, and cut-off writes are reported`() {
+        let sum = runSeeds(.forced, count: 300, steps: 4000)
+        #expect(sum.forcedSideWins > 10 && sum.forcedSideLosses > 10, "each side has won")
+    }
+
+    @Test func `a node with manual failover hands its log over, and never serves`() {
+        #expect(runSeeds(.manual, count: 300, steps: 1000).relays > 10)
+    }
+
     @Test func `a seed gives the same run each time`() {
         var stories: [[String]] = [[], []]
         for number in 0..<2 {

@@ -8,12 +8,13 @@ struct SimulateCommand {
     }
 
     static let usage = """
-        usage: simulate [--seed N] [--seeds K] [--stride S] [--steps M] [--break RULE] [--verbose]
+        usage: simulate [--seed N] [--seeds K] [--stride S] [--steps M] [--scenario NAME] [--break RULE] [--verbose]
 
           --seed N      the first seed; 1
           --seeds K     how many runs; 1
           --stride S    from one seed to the next; 1
           --steps M     events with faults in each run; 2000
+          --scenario NAME  one of \(Scenario.allCases.map(\.rawValue).joined(separator: ", ")); by default it depends on the seed
           --break RULE  break a rule on purpose: \(BrokenRule.allCases.map(\.rawValue).joined(separator: ", "))
           --keep-going  count the seeds that fail, don't stop at the first
           --progress    a line now and then
@@ -25,6 +26,7 @@ struct SimulateCommand {
     private var stride: UInt64 = 1
     private var steps = 2000
     private var broken: BrokenRule?
+    private var scenario: Scenario?
     private var isVerbose = false
     private var keepsGoing = false
     private var showsProgress = false
@@ -40,6 +42,9 @@ struct SimulateCommand {
             case "--break":
                 guard let rule = rest.popFirst().flatMap(BrokenRule.init(rawValue:)) else { throw BadArgument(explanation: "--break: which rule?") }
                 broken = rule
+            case "--scenario":
+                guard let name = rest.popFirst().flatMap(Scenario.init(rawValue:)) else { throw BadArgument(explanation: "--scenario: which one?") }
+                scenario = name
             case "--keep-going": keepsGoing = true
             case "--progress": showsProgress = true
             case "--verbose": isVerbose = true
@@ -66,12 +71,13 @@ struct SimulateCommand {
         }
         report(
             "\(failed) failed; \(sum.events) events, \(sum.elections) elections, \(sum.acknowledged) writes and \(sum.reads) reads answered,"
-                + " \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members")
+                + " \(sum.crashes) crashes, \(sum.losses) losses on disk, \(sum.configurations) lists of members,"
+                + " \(sum.forcedSideWins) splits won and \(sum.forcedSideLosses) lost by the forced side, \(sum.relays) logs handed over")
         return failed == 0
     }
 
     private func runOne(_ seed: UInt64) -> SimulationOutcome {
-        let options = SimulationOptions(seed: seed, steps: steps, broken: broken)
+        let options = SimulationOptions(seed: seed, steps: steps, broken: broken, scenario: scenario ?? Scenario(seed: seed))
         var outcome = SimulatedCluster(options, story: isVerbose ? { print($0) } : nil).run()
         outcome.violation = outcome.violation ?? FlowSimulation.run(seed: seed)
         if let violation = outcome.violation { report("seed \(seed), after \(outcome.events) events: \(violation)") }

@@ -28,4 +28,20 @@ package enum BrokenRule: String, CaseIterable, Sendable {
     case lossForgotten = "loss-forgotten"
     /// On a link everything waits behind the log that was sent before.
     case heartbeatsBehindData = "heartbeats-behind-data"
+    /// A forced master gives way to any working master.
+    case forcedSideAlwaysYields = "forced-side-always-yields"
+    /// A forced master claims to have clients' writes even if it has none.
+    case forcedSideAlwaysWrote = "forced-side-always-wrote"
+    /// A master does not know that it has served throughout.
+    case tenureForgotten = "tenure-forgotten"
+    /// A node gives up acknowledged writes without reporting it.
+    case cutOffNotReported = "cut-off-not-reported"
+    /// A node with `failover.mode` manual never campaigns.
+    case logNotRelayed = "log-not-relayed"
+
+    /// The scenario in which the rule matters.
+    var scenario: Scenario {
+        if self == .logNotRelayed { return .manual }
+        return [.forcedSideAlwaysYields, .forcedSideAlwaysWrote, .tenureForgotten, .cutOffNotReported].contains(self) ? .forced : .membership
+    }
 }

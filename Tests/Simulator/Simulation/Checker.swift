@@ -15,6 +15,13 @@ struct Checker {
 
     mutating func report(_ explanation: String) { violation = violation ?? explanation }
 
+    /// Returns the checker for the side of a forced promotion, which keeps only what the promoted node has.
+    func forked(at log: EntryLog) -> Checker {
+        var forked = Checker()
+        forked.committed = zip(committed, log.entries).prefix { $0 == $1 }.map(\.0)
+        return forked
+    }
+
     /// A node was elected, or leads its epoch again.
     mutating func leads(_ node: String, _ epoch: Epoch, log: EntryLog) {
         if let other = leaders[epoch], other != node { report("epoch \(epoch) has two leaders, \(other) and \(node)") }

@@ -7,13 +7,16 @@ extension SimulatedNode {
     func write(_ value: Int) {
         guard let leading, isServing, leading.successor == nil else { return }
         log.append(Entry(server: leading.server, sequence: log.end.sequence + 1, value: value, passUs: cluster.nextPassUs()))
+        if value > 0, isOnForcedSide { cluster.forced?.wasWritten = true }
         ship()
         syncLog()
     }
 
     func read() {
         guard isServing, let leading else { return }
-        self.leading?.reads.enqueue(Leading.Read(count: max(leading.watermarkCount, applied), floor: cluster.checker.told))
+        var floor: Int = 0
+        check { floor = $0.told }
+        self.leading?.reads.enqueue(Leading.Read(count: max(leading.watermarkCount, applied), floor: floor))
         if cluster.chance(50) { sendHeartbeats() } else { answerReads() }
     }
 
@@ -24,7 +27,7 @@ extension SimulatedNode {
             peers.first { $0.member.id == voter }?.ack.heartbeat ?? 0
         }
         for read in self.leading?.reads.releaseReads(cluster.breaks(.readWithoutRound) ? .max : answered) ?? [] {
-            cluster.checker.read(read.count, floor: read.floor, by: name)
+            check { $0.read(read.count, floor: read.floor, by: name) }
             cluster.outcome.reads += 1
         }
     }
@@ -32,7 +35,7 @@ extension SimulatedNode {
     /// A planned switch: no new writes from now on; the one that holds most is asked to stand once it holds all.
     func handOver() {
         guard let leading, leading.isServing, leading.successor == nil else { return }
-        let others = configuration.dataVoters.filter { $0 != id }
+        let others = configuration.dataVoters.filter { $0 != id && configuration.member($0).flatMap(cluster.node)?.isManual != true }
         let target = others.max { leading.quorum.position(of: $0) < leading.quorum.position(of: $1) }
         guard let target else { return }
         tell("hands over to \(target)")

@@ -20,6 +20,7 @@ extension SimulatedNode {
         } else {
             tellLeader()
             lookAtTail()
+            lookAtSplit()
         }
         syncLog()
         applyMore()
@@ -45,7 +46,7 @@ extension SimulatedNode {
 
     func appliedMore(to count: Int) {
         isApplying = false
-        show(count)
+        if splitting.discardsApply { splitting.discardsApply = false } else { show(count) }
         if cluster.chance(30) { flushed = applied }
         if leading != nil { leaderApplied() }
         applyMore()
@@ -53,7 +54,8 @@ extension SimulatedNode {
 
     /// The database shows what the log holds up to there.
     func show(_ count: Int) {
-        cluster.checker.applied(name, log, from: applied, to: count)
+        // A node that has given way shows the history of its former side until it is rebuilt.
+        if !folder.hasYielded { check { $0.applied(name, log, from: applied, to: count) } }
         applied = max(applied, count)
     }
 }

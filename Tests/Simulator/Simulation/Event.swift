@@ -53,11 +53,17 @@ enum Datagram {
     /// To a witness, and what it has on disk after that.
     case record(InSyncRecord)
     case recorded(InSyncRecord)
+    /// The epoch of a node that has given way after a split.
+    case yielded(Epoch)
+    case claim(SplitClaim, MemberList, number: Int)
+    case verdict(SplitVerdict, Epoch, MemberList, number: Int)
+    /// The sender has left the side of this forced promotion, and now has this list.
+    case undone(WriterID, MemberList)
 
     /// Else it is an answer.
     var isAsked: Bool {
         switch self {
-        case .election(.voteReply), .members, .epoch, .recorded: false
+        case .election(.voteReply), .members, .epoch, .recorded, .yielded, .claim, .verdict, .undone: false
         case .election, .leads, .epochWanted, .record: true
         }
     }

@@ -46,6 +46,11 @@ extension SimulatedCluster {
         tell("the faults end")
         weather.calm()
         for partition in partitions.indices { heal(partition) }
+        if options.scenario == .manual, let leader, !leader.isManual {
+            tell("\(leader.name) is lost for good")
+            leader.isWanted = false
+            leader.crash()
+        }
         for node in nodes { node.recover() }
     }
 
@@ -54,6 +59,7 @@ extension SimulatedCluster {
         put(.client, inUs: random.number(in: weather.clientGapUs))
         let serving = nodes.filter { $0.isUp && $0.isServing }
         guard let node = serving.randomElement(using: &random) else { return }
+        if let forced, !isCalm, !(node.isOnForcedSide ? forced.hasClients.forced : forced.hasClients.other) { return }
         if chance(50) { node.put(.read, inUs: 0) }
         for _ in 0..<random.number(in: 1..<4) {
             nextValue += 1

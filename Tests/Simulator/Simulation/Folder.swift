@@ -20,6 +20,14 @@ struct Folder {
     var othersMayElect = false
     /// The last entry that its journal ever had durably.
     var acknowledged = Position.start
+    /// It gave way after a split, and has not caught up since.
+    var hasYielded: Bool = false
+    /// The forced promotion whose side it has left.
+    var undone: WriterID?
+    /// On the forced side, no client has written up to here.
+    var unwrittenThrough: Position?
+    /// Its health reports that acknowledged writes were cut off.
+    var hasCutOffWrites: Bool = false
     /// A witness's: for whom it may vote.
     var inSync: InSyncRecord?
 
@@ -48,11 +56,11 @@ extension SimulatedNode {
     }
 
     /// Another node's list, if it is newer.
-    func offered(_ list: MemberList) {
+    func offered(_ list: MemberList, isFromMaster: Bool = false) {
         // One that was not let in yet has none; a node that leads knows best, unless the list is that of a later leader.
-        guard folder.id != nil else { return }
+        guard folder.id != nil, side.mayInstall(list, isFromMaster: isFromMaster) else { return }
         if leading != nil { return perform(election.observeEpoch(list.configuration.stamp.epoch, nowMs: nowMs)) }
-        guard list.configuration.stamp > configuration.stamp else { return }
+        guard list.configuration.stamp > configuration.stamp || isFromMaster && list.split?.id != folder.list.split?.id else { return }
         switch list.validationError(for: folder.identity) {
         case nil:
             // Now it is known where the leader is.
@@ -82,7 +90,7 @@ extension SimulatedNode {
 
     /// A disk loses what it had confirmed: of the journal, what the database has not applied.
     func loseTail() {
-        guard !folder.isWitness, !folder.wrote, applied < log.durable, cluster.mayLose(self) else { return }
+        guard cluster.options.scenario == .membership, !folder.isWitness, !folder.wrote, applied < log.durable, cluster.mayLose(self) else { return }
         log.cut(to: cluster.random.number(in: applied..<log.durable))
         tell("its disk lost what it had: the log ends at \(log.end), acknowledged was \(folder.acknowledged)")
         cluster.outcome.losses += 1

@@ -14,6 +14,7 @@ struct Following {
     /// The last heartbeat over the link that stands.
     var heartbeat: Heartbeat?
     var tail = LostTailRecovery()
+    var splitTail: LostTailRecovery = LostTailRecovery()
     /// Goes on from one link to the next.
     var limit = ApplyLimit()
     var retryUs = Self.retryFirstUs
@@ -72,6 +73,7 @@ extension SimulatedNode {
         if let link = following.link { cluster.breakLink(link, noticeUs: 20_000) }
         (following.link, following.leader, following.isMatched, following.heartbeat) = (nil, nil, false, nil)
         following.tail.linkEnded()
+        following.splitTail.linkEnded()
         following.limit.linkEnded(written: log.end)
     }
 
@@ -87,7 +89,10 @@ extension SimulatedNode {
 
     func followerReceived(_ message: StreamMessage, on link: Int) {
         guard following.link == link, leading == nil else { return }
-        if let leader = following.leader { perform(election.recordLeaderContact(leader.id, epoch: leader.epoch, nowMs: nowMs)) }
+        if let leader = following.leader {
+            splitting.lastLeader = (leader.id, nowMs)
+            perform(election.recordLeaderContact(leader.id, epoch: leader.epoch, nowMs: nowMs))
+        }
         switch message {
         case .welcome(let id, let leader, let epoch): joined(id, leader, epoch, on: link)
         case .refused(let master):
@@ -110,16 +115,17 @@ extension SimulatedNode {
             following.heartbeat = heartbeat
             if following.isMatched { committed(heartbeat.commitment) }
             lookAtTail()
+            lookAtSplit()
             tellLeader()
         case .members(let list):
-            offered(list)
+            offered(list, isFromMaster: true)
             tellLeader()
         case .join, .history, .ack: break
         }
     }
 
     private func joined(_ id: NodeID, _ leader: NodeID, _ epoch: Epoch, on link: Int) {
-        guard epoch >= election.epoch else {
+        guard epoch >= election.epoch, !side.excludes(leader) else {
             hangUp()
             return retryLater()
         }
@@ -144,11 +150,12 @@ extension SimulatedNode {
         }
         following.leader = (leader, epoch)
         following.retryUs = Following.retryFirstUs
-        cluster.send(.history(log.history(from: applied)), on: link, toLeader: true)
+        cluster.send(.history(log.history(from: folder.hasYielded ? 0 : applied)), on: link, toLeader: true)
     }
 
     private func resume(after position: Position?) {
         guard let position else { return cluster.checker.report("\(name) has nothing in common with its leader") }
+        if folder.hasYielded, let count = log.count(upTo: position) { rebuild(at: count) }
         switch LogMatch(common: position, logEnd: log.end, applied: log.position(applied)) {
         case .same: break
         case .cut(let common):

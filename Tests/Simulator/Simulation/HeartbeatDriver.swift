@@ -7,12 +7,14 @@ extension SimulatedNode {
         guard leading != nil else { return }
         // A leader that nobody would follow in office stays: reads and writes have their own conditions.
         if elects, let standing { perform(election.checkTimeouts(nowMs: nowMs, standing: standing)) }
+        continueRelay()
         guard let leading, isUp, !isDying else { return }
         let linked = Set(leading.peers.values.map(\.member.id))
         for member in configuration.members where member.id != id && !linked.contains(member.id) { send(.leads(leading.epoch), to: member.id) }
         sendHeartbeats()
         ship()
         reviewInSync()
+        reviewSplit()
         if cluster.chance(cluster.breaks(.reconfigureAtOnce) ? 20 : cluster.weather.churnPercent) { cluster.changeMembers() }
         put(.heartbeat, inUs: SimulatedCluster.heartbeatMs * 1000)
     }

@@ -6,7 +6,7 @@ extension SimulatedNode {
 
     /// It was elected.
     func lead(_ epoch: Epoch) {
-        cluster.checker.leads(name, epoch, log: log)
+        check { $0.leads(name, epoch, log: log) }
         cluster.outcome.elections += 1
         tell("leads epoch \(epoch) from \(log.end), applied \(applied)")
         hangUp()
@@ -15,6 +15,12 @@ extension SimulatedNode {
         leading = Leading(
             epoch: epoch, server: takeover.epochMarker.serverID, takeover: takeover, tailCount: log.count + 1, isLogOpen: true,
             quorum: QuorumTracker(own: id, voters: [id], copies: 1, watermark: .start, epochStart: epochStart), answered: log.count + 1)
+        if !election.logRecipients.isEmpty {
+            cluster.outcome.relays += 1
+            leading?.relay = LogRelay(
+                to: election.logRecipients, marker: Position(takeover.epochMarker), electionTimeoutMs: SimulatedCluster.electionTimeoutMs,
+                nowMs: nowMs)
+        }
         guard beginMembership(marker: Position(takeover.epochMarker)) else { return }
         if configuration.witness != nil {
             leading?.inSync = InSyncSet(own: id, epoch: epoch, begun: Position(takeover.epochMarker), configuration: configuration)
@@ -29,7 +35,7 @@ extension SimulatedNode {
     func leadUnelected() {
         let epoch = election.epoch
         guard let writer = WriterID(epoch: epoch, node: id) else { return }
-        cluster.checker.leads(name, epoch, log: log)
+        check { $0.leads(name, epoch, log: log) }
         tell("leads epoch \(epoch) unelected from \(log.end)")
         log.synced(log.count)
         election.leadUnelected(nowMs: nowMs)
@@ -53,6 +59,7 @@ extension SimulatedNode {
         tell("leads epoch \(epoch) no more: \(why)")
         guard let leading, leading.epoch == epoch else { return }
         self.leading = nil
+        splitting.lastLeader.atMs = nowMs
         for peer in leading.peers.values.sorted(by: { $0.link < $1.link }) { cluster.breakLink(peer.link, noticeUs: 20_000) }
         if leading.takeover?.isDatabaseStillSlave ?? false { dial() } else { restartAsSlave() }
     }
@@ -123,7 +130,20 @@ extension SimulatedNode {
 
     private func serve() {
         tell("serves")
+        (servingSinceUs, firstServedUs) = (cluster.nowUs, firstServedUs ?? cluster.nowUs)
+        if isManual { cluster.checker.report("\(name) serves, although its failover.mode is manual and no operator has asked for it") }
         commit()
+    }
+
+    /// With each heartbeat.
+    func continueRelay() {
+        guard let peers = leading?.peers.values, leading?.relay != nil else { return }
+        let received: [(NodeID, Position)] = peers.filter(\.isMatched).map { ($0.member.id, $0.ack.received) }
+        switch leading?.relay?.ticked(received: Dictionary(received, uniquingKeysWith: max), nowMs: nowMs) {
+        case .offer(let target)?: perform(election.transferLeadership(to: target, nowMs: nowMs))
+        case .resign?: perform(election.resign(.noSuccessor, nowMs: nowMs))
+        case .wait?, nil: break
+        }
     }
 
     // MARK: Shipping
@@ -171,9 +191,10 @@ extension SimulatedNode {
         let (voters, copies) = counted
         // Whose folder is gone had it: only nodes that were taken out begin again.
         let held = voters.compactMap { configuration.member($0) }.count { cluster.node($0)?.holds(log, to: count) ?? true }
-        cluster.checker.watermarkMoved(name, before.epoch, log, from: before.watermarkCount, to: count, held: held, copies: copies)
+        check { $0.watermarkMoved(name, before.epoch, log, from: before.watermarkCount, to: count, held: held, copies: copies) }
         leading?.watermarkCount = count
         if cluster.chance(50) { tellCommitment() }
+        guard before.relay == nil else { return }
         if var takeover = before.takeover {
             let actions = takeover.watermarkMoved(to: before.quorum.watermark)
             leading?.takeover = takeover
@@ -191,7 +212,10 @@ extension SimulatedNode {
         flushed = applied
         for number in leading.answered..<max(applied, leading.answered) {
             let entry = log.entries[number]
-            cluster.checker.acknowledged(entry, at: number + 1, by: name)
+            guard entry.value > 0 else { continue }
+            check { $0.acknowledged(entry, at: number + 1, by: name) }
+            self.leading?.lastClientCommit = entry.position
+            if cluster.options.scenario == .forced { cluster.writes.append(AcknowledgedWrite(entry: entry, isOnForcedSide: isOnForcedSide)) }
             if cluster.isCalm, cluster.calmAcknowledged == 0, entry.passUs > 0 || !cluster.weather.hasLargeWrites {
                 cluster.calmAcknowledged = number + 1
             }

@@ -52,6 +52,9 @@ struct Leading {
     var reads = ReadIndex<Read>()
     /// To whom a planned switch is under way: no new writes.
     var successor: NodeID?
+    var lastClientCommit: Position?
+    /// Set if the node was elected only to hand its log over.
+    var relay: LogRelay?
 
     var isServing: Bool { takeover.map { $0.phase == .serving } ?? isOpen }
 }

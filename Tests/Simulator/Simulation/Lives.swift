@@ -9,6 +9,7 @@ extension SimulatedNode {
         election = Election(
             own: id, hardState: folder.hardState, electionTimeoutMs: SimulatedCluster.electionTimeoutMs, seed: seed, nowMs: nowMs)
         isUp = true
+        splitting = Splitting(lastLeader: (nil, nowMs))
         guard mayLeadUnelected else { return becomeSlave() }
         let others = configuration.members.filter { $0.id != id }
         guard !others.isEmpty else { return leadUnelected() }
@@ -20,7 +21,7 @@ extension SimulatedNode {
     }
 
     private var mayLeadUnelected: Bool {
-        guard !folder.isWitness else { return false }
+        guard !folder.isWitness, !folder.hasYielded, folder.wrote || folder.list.split == nil else { return false }
         let start = UnelectedLeadership(
             isBootstrapNode: isBootstrapNode, wrote: folder.wrote, hardState: folder.hardState, mayLackWhatItSent: folder.mayLackWhatItSent,
             othersMayElect: folder.othersMayElect, isUnsettled: false)
@@ -82,10 +83,11 @@ extension SimulatedNode {
     }
 
     func end() {
+        if isOnForcedSide, hasUnrecordedWrite { cluster.forced?.wasWritten = true }
         isUp = false
         life += 1
         (isPaused, isDying) = (false, false)
-        (isSyncing, isApplying, isAsking) = (false, false, false)
+        (isSyncing, isApplying, isAsking, splitting.discardsApply) = (false, false, false, false)
         following = Following()
         forgetEvents()
         cluster.breakLinks(of: place, noticeUs: 50_000)

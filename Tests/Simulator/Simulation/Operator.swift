@@ -5,7 +5,7 @@ import Consensus
 extension SimulatedCluster {
     /// A node more or less.
     func changeMembers() {
-        guard !isCalm, let leader, leader.isUp else { return }
+        guard options.scenario == .membership, !isCalm, let leader, leader.isUp else { return }
         if breaks(.reconfigureAtOnce) { return leader.replaceMembersAtOnce() }
         let new = nodes.filter { !$0.isWanted }
         // The master answered that it is removed: for good, whoever leads next.
@@ -38,6 +38,8 @@ extension SimulatedCluster {
     func operatorLooks() {
         put(.operatorLooks, inUs: 500_000)
         for node in nodes { node.search() }
+        forcePromotion()
+        guard forced == nil else { return promoteOnEachSide() }
         // A master that was removed while it was cut off never learns that, if none of the members that it knows is left.
         let newest = nodes.map(\.configuration.stamp).max()
         let onlyVoter = nodes.first { $0.isUp && $0.configuration.stamp == newest && $0.configuration.voters == [$0.id] }
@@ -55,6 +57,15 @@ extension SimulatedCluster {
         let able = nodes.filter { $0.isUp && !$0.isRemoved && !$0.folder.isWitness && $0.configuration.member($0.id)?.kind == .voter }
         let best = able.max { ($0.standingEnd, $0.configuration.stamp) < ($1.standingEnd, $1.configuration.stamp) }
         if let best, !best.elects { best.promote() }
+    }
+
+    private func promoteOnEachSide() {
+        for isForced in [false, true] {
+            let side: [SimulatedNode] = nodes.filter { $0.isUp && $0.isOnForcedSide == isForced && !$0.folder.hasYielded }
+            let able: [SimulatedNode] = side.filter { $0.configuration.member($0.id)?.kind == .voter }
+            let best: SimulatedNode? = able.max { ($0.standingEnd, $0.configuration.stamp) < ($1.standingEnd, $1.configuration.stamp) }
+            if let best, !best.elects, !side.contains(where: \.election.isLeader) { best.promote() }
+        }
     }
 }
 

@@ -8,7 +8,7 @@ extension SimulatedNode {
     }
 
     func send(_ message: Datagram, to id: NodeID) {
-        guard id != self.id, let place = configuration.member(id).flatMap(cluster.node)?.place ?? askers[id] else { return }
+        guard id != self.id, !side.excludes(id), let place = configuration.member(id).flatMap(cluster.node)?.place ?? askers[id] else { return }
         send(message, at: place)
     }
 
@@ -19,8 +19,12 @@ extension SimulatedNode {
     func received(_ message: Datagram, from sender: Sender) {
         // The newer list counts, whoever has it.
         if case .members(let list) = message {
+            if let undone = folder.undone, list.split?.id == undone { return send(.undone(undone, folder.list), at: sender.place) }
             return list.configuration.stamp < configuration.stamp ? send(.members(folder.list), at: sender.place) : offered(list)
         }
+        if case .claim(let claim, let list, let number) = message { return answer(claim, list, number: number, from: sender) }
+        if case .verdict(let verdict, let epoch, let list, let number) = message { return carryOut(verdict, epoch, list, number: number, of: sender) }
+        guard !side.excludes(sender.id) else { return message.isAsked ? send(.members(folder.list), at: sender.place) : () }
         // One of the two does not know the other's list.
         guard !message.isAsked || folder.list.acceptsPeer(sender.id, uuid: sender.uuid, own: id) else {
             return send(.members(folder.list), at: sender.place)
@@ -28,9 +32,12 @@ extension SimulatedNode {
         if message.isAsked { askers[sender.id] = sender.place }
         switch message {
         case .election(let message): received(message, from: sender.id)
-        case .members: break
+        case .members, .claim, .verdict: break
+        case .undone(let promotion, let list): if promotion == side.split?.id, leading == nil { giveWay(to: sender, list, losesWrites: false) }
+        case .yielded(let epoch):
+            perform(epoch > election.epoch && election.isLeader ? election.outbid(epoch, nowMs: nowMs) : election.observeEpoch(epoch, nowMs: nowMs))
         case .leads(let epoch):
-            send(.epoch(election.epoch), at: sender.place)
+            send(folder.hasYielded ? .yielded(election.epoch) : .epoch(election.epoch), at: sender.place)
             if epoch >= election.epoch { perform(election.recordLeaderContact(sender.id, epoch: epoch, nowMs: nowMs)) }
         case .epochWanted: send(.epoch(election.epoch), at: sender.place)
         case .epoch(let epoch): perform(election.observeEpoch(epoch, nowMs: nowMs))

@@ -128,6 +128,10 @@ extension SimulatedNode {
         }
     }
 
+    func endExclusion(of id: NodeID) {
+        _ = try? change { changes, facts throws(MembershipRefusal) in ((), try changes.endExclusion(of: id, facts)) }
+    }
+
     /// An operator takes a node out for good.
     func remove(_ id: NodeID) {
         let member = try? change { changes, facts throws(MembershipRefusal) in try changes.remove(id, facts) }

@@ -21,6 +21,13 @@ package final class SimulatedCluster {
     var partitions: [[Int]] = []
     var checker = Checker()
     var outcome = SimulationOutcome()
+    var forced: ForcedPromotion?
+    /// The node whose promotion the operator is about to force.
+    var isolated: SimulatedNode?
+    /// The forced promotion is the run's only fault.
+    private(set) var isUndisturbed: Bool = false
+    /// Only a run with a forced promotion records them.
+    var writes: [AcknowledgedWrite] = []
     private var folders = 0
     private var largeWrites = 0
     /// In calm, another one comes after this time only: several at once would take a link longer than the cluster has.
@@ -42,7 +49,16 @@ package final class SimulatedCluster {
         let drawn = random.number(in: 0..<5)
         let witness = voters == 4 || drawn == 0 ? voters - 1 : nil
         blocked = Array(repeating: 0, count: (voters + 2) * (voters + 2))
-        if random.number(in: 0..<5) < 2 { found(voters, witness) } else { begin(voters, witness) }
+        switch options.scenario {
+        case .membership: if random.number(in: 0..<5) < 2 { found(voters, witness) } else { begin(voters, witness) }
+        case .forced:
+            isUndisturbed = chance(25)
+            if isUndisturbed { weather.stopFaults() }
+            begin(voters, witness)
+        case .manual:
+            begin(voters == 5 ? 5 : 3, nil)
+            nodes[1].isManual = true
+        }
         put(.client, inUs: random.number(in: weather.clientGapUs))
         put(.fault, inUs: random.number(in: weather.faultGapUs))
         put(.operatorLooks, inUs: 500_000)
@@ -120,6 +136,7 @@ package final class SimulatedCluster {
         while outcome.events < options.steps, checker.violation == nil, step() {}
         if checker.violation == nil { settle() }
         if checker.violation == nil { checker.compare(nodes.map(\.log)) }
+        if checker.violation == nil { checkCutOffWritesAreReported() }
         outcome.violation = checker.violation
         outcome.acknowledged = checker.acknowledged
         if let violation = checker.violation { tell("VIOLATED: \(violation)") }
@@ -142,6 +159,7 @@ package final class SimulatedCluster {
         // One that was taken out while it was away may think that it leads still.
         let serving = nodes.filter { $0.isServing && $0.isUp }
         guard calmAcknowledged > 0, let leader = serving.max(by: { $0.election.epoch < $1.election.epoch }) else { return false }
+        guard forced == nil || isReunited(under: leader) else { return false }
         return nodes.allSatisfy { node in
             guard node.isWanted, !node.isRemoved, !node.folder.isWitness else { return true }
             // Taken out while it was away, with all that it knows: nobody is left to tell it.
@@ -160,7 +178,7 @@ package final class SimulatedCluster {
             if links[link].isOpen { nodes[toLeader ? links[link].leader : links[link].follower].take(event) }
         case .linkLost(let link, let atLeader): nodes[atLeader ? links[link].leader : links[link].follower].take(event)
         case .own(_, let node, let life): if nodes[node].life == life { nodes[node].take(event) }
-        case .restarted(let node, let life): if nodes[node].life == life { nodes[node].restarted() }
+        case .restarted(let node, let life): if nodes[node].life == life, nodes[node].isWanted { nodes[node].restarted() }
         case .resumed(let node, let pause): nodes[node].resumed(pause)
         case .crash(let node, let life): if nodes[node].life == life, !isCalm || nodes[node].isDying { nodes[node].crash() }
         case .client: clientCame()

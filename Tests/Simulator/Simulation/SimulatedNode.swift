@@ -48,6 +48,11 @@ final class SimulatedNode {
     var promotedUntilMs = Int.min
     var following = Following()
     var leading: Leading?
+    var splitting: Splitting = Splitting()
+    /// Its `failover.mode` is manual.
+    var isManual: Bool = false
+    /// When it last began to serve, and when it first did.
+    var servingSinceUs: Int = 0, firstServedUs: Int?
     var isSyncing = false
     var isApplying = false
     var restartsAsNew = true
@@ -95,12 +100,16 @@ final class SimulatedNode {
 
     /// Nil while its part is not known.
     var standing: VoterState? {
-        standing(isAsked: nowMs < promotedUntilMs || election.isTransferUnfinished(nowMs: nowMs) && cluster.rules.isElectionSafe(configuration))
+        let mustLeadAgain: Bool = election.isOutbidding(nowMs: nowMs) || folder.list.split != nil && configuration.voters == [id]
+        return standing(
+            isAsked: nowMs < promotedUntilMs || mustLeadAgain
+                || election.isTransferUnfinished(nowMs: nowMs) && cluster.rules.isElectionSafe(configuration))
     }
 
     /// - Parameter isAsked: an operator, or the master for one, wants this node to stand, also where none does by itself.
     func standing(isAsked: Bool) -> VoterState? {
         if isAsking { return nil }
+        if folder.hasYielded { return .yielded(configuration) }
         if let leading {
             let position = leading.takeover.map { Position($0.epochMarker) } ?? log.position(applied)
             let end = max(log.position(log.durable), position)
@@ -109,7 +118,8 @@ final class SimulatedNode {
         if folder.isWitness { return VoterState(logEnd: .start, configuration: configuration, isElectable: false, trusted: trusted) }
         return VoterState(
             logEnd: standingEnd, acknowledged: cluster.breaks(.lossForgotten) ? .start : LogEnd(folder.acknowledged), configuration: configuration,
-            isElectable: Candidacy(isWanted: elects || isAsked).isElectable)
+            isElectable: Candidacy(isWanted: elects && !(isManual && cluster.breaks(.logNotRelayed)) || isAsked).isElectable,
+            onlyRelaysLog: isManual && !isAsked)
     }
 
     private var trusted: [NodeID] { cluster.breaks(.witnessTrustsAll) ? configuration.dataVoters : folder.inSync?.members ?? [] }

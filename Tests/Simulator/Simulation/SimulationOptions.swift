@@ -4,8 +4,10 @@ package struct SimulationOptions: Sendable {
     /// How many events with faults; after them the cluster has to come to rest.
     package var steps: Int
     package var broken: BrokenRule?
+    package var scenario: Scenario
 
-    package init(seed: UInt64, steps: Int, broken: BrokenRule? = nil) {
+    package init(seed: UInt64, steps: Int, broken: BrokenRule? = nil, scenario: Scenario = .membership) {
+        self.scenario = broken?.scenario ?? scenario
         self.seed = seed
         self.steps = steps
         self.broken = broken
@@ -24,6 +26,8 @@ package struct SimulationOutcome: Sendable {
     package var configurations = 0
     /// How often a disk lost what it had confirmed.
     package var losses = 0
+    /// How often a forced master gave way, a master gave way to a forced one, and a node was elected only to hand its log over.
+    package var forcedSideLosses: Int = 0, forcedSideWins: Int = 0, relays: Int = 0
 
     package init() {}
 }
@@ -37,5 +41,8 @@ extension SimulationOutcome {
         crashes += other.crashes
         configurations += other.configurations
         losses += other.losses
+        forcedSideLosses += other.forcedSideLosses
+        forcedSideWins += other.forcedSideWins
+        relays += other.relays
     }
 }

@@ -92,6 +92,11 @@ struct Weather {
         (delayUs, syncUs, persistUs) = (100..<50_000, 200..<4000, 100..<500)
     }
 
+    mutating func stopFaults() {
+        calm()
+        (crashWeight, pauseWeight, partitionWeight, clockWeight, linkWeight, handOverWeight) = (0, 0, 0, 0, 0, 0)
+    }
+
     /// At the end: nothing fails any more.
     mutating func calm() {
         (datagramLossPercent, datagramTwicePercent, openFailsPercent, leaderDiesPercent, spitePercent) = (0, 0, 0, 0, 0)
