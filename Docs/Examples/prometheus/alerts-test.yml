@@ -132,6 +132,36 @@ tests:
             exp_annotations: {summary: "A verification found nodes that differ; health in .status names the tables."}
   - interval: 5s
     input_series:
+      - {series: 'ddbnode_verify_incomplete{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeVerifyIncomplete, eval_time: 10m}
+      - alertname: DdbnodeVerifyIncomplete
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: warning}
+            exp_annotations: {summary: "The last verification could not compare every table on every node."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_verify_overdue{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeVerifyOverdue, eval_time: 10m}
+      - alertname: DdbnodeVerifyOverdue
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: warning}
+            exp_annotations: {summary: "The scheduled verification has not finished in time."}
+  - interval: 5s
+    input_series:
+      - {series: 'ddbnode_writes_cut_off{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
+    alert_rule_test:
+      - {alertname: DdbnodeWritesCutOff, eval_time: 10m}
+      - alertname: DdbnodeWritesCutOff
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: ddbnode, severity: critical}
+            exp_annotations: {summary: "Acknowledged writes were cut off; recover them, then run ddbnode acknowledge."}
+  - interval: 5s
+    input_series:
       - {series: 'ddbnode_snapshot_in_progress{job="ddbnode",instance="a"}', values: 0+0x120 1+0x60}
     alert_rule_test:
       - {alertname: DdbnodeRebuilding, eval_time: 10m}

@@ -78,6 +78,18 @@ groups:
         expr: max by (job) (ddbnode_data_differs) == 1
         labels: {severity: critical}
         annotations: {summary: "A verification found nodes that differ; health in .status names the tables."}
+      - alert: DdbnodeVerifyIncomplete
+        expr: max by (job) (ddbnode_verify_incomplete) == 1
+        labels: {severity: warning}
+        annotations: {summary: "The last verification could not compare every table on every node."}
+      - alert: DdbnodeVerifyOverdue
+        expr: max by (job) (ddbnode_verify_overdue) == 1
+        labels: {severity: warning}
+        annotations: {summary: "The scheduled verification has not finished in time."}
+      - alert: DdbnodeWritesCutOff
+        expr: max by (job) (ddbnode_writes_cut_off) == 1
+        labels: {severity: critical}
+        annotations: {summary: "Acknowledged writes were cut off; recover them, then run ddbnode acknowledge."}
       - alert: DdbnodeRebuilding
         expr: ddbnode_snapshot_in_progress == 1
         labels: {severity: info}
