@@ -98,13 +98,8 @@ extension WholeClusters {
                 try fill(cluster)
                 for slave in cluster.slaves { try slave.root("INSERT INTO d.t VALUES (99, 99)") }
                 for slave in cluster.slaves { try waitUntil("it is rebuilt", within: 90) { slave.logText.contains("the snapshot is in use") } }
-                // Each line of the log begins with its time.
-                let periods = cluster.slaves.map { slave in
-                    ["taking a snapshot", "the snapshot is in use"].map { event in
-                        slave.logText.split(separator: "\n").first { $0.contains(event) }?.prefix(24) ?? ""
-                    }
-                }.sorted { $0[0] < $1[0] }
-                #expect(periods[0][1] <= periods[1][0], "\(periods)")
+                let periods = cluster.slaves.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
+                #expect(!periods[0].began.isEmpty && periods[0].ended <= periods[1].began, "\(periods)")
                 try cluster.requireSameEverywhere()
             }
         }

@@ -82,6 +82,22 @@ extension WholeClusters.Aftermaths {
         }
     }
 
+    @Test func `the nodes that lose are rebuilt one at a time`() throws {
+        try runSplit { cluster, forced, others in
+            for node in others { node.kill() }
+            try force(forced)
+            try write(100, onMasterOf: [forced])
+            forced.kill()
+            for node in others { try node.launch() }
+            try write(1, onMasterOf: others)
+            for node in others { try waitUntil("it has applied the write") { node.ask("SELECT v FROM d.t")?.rows.count == 1 } }
+            try forced.launch()
+            try waitUntilReunited(cluster, with: ["100"])
+            let periods = others.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
+            #expect(periods[0].ended <= periods[1].began, "\(periods)")
+        }
+    }
+
     @Test func `a forced master stays if the others have only elected a master`() throws {
         try runSplit { cluster, forced, others in
             for node in others { node.kill() }
@@ -95,7 +111,8 @@ extension WholeClusters.Aftermaths {
         }
     }
 
-    @Test func `a node with writes does not follow a forced master before a client has written there`() throws {
+    @Test(arguments: [false, true])
+    func `a node with writes does not follow a forced master before a client has written there`(isForcedToo: Bool) throws {
         try runSplit { cluster, forced, others in
             forced.kill()
             try write(1, onMasterOf: others)
@@ -103,8 +120,12 @@ extension WholeClusters.Aftermaths {
             try forced.launch()
             try force(forced)
             try others[0].launch()
-            try waitUntil("the master says so") { forced.health?.contains("Node 1 has writes that this master lacks") == true }
+            try waitUntil("the master says so") { forced.health?.contains("This master lacks writes of node 1") == true }
             #expect(try others[0].status("writes.cut_off") == "none")
+            if isForcedToo {
+                try force(others[0])
+                try waitUntil("the first one follows") { forced.ask("SELECT v FROM d.t")?.rows.count == 1 }
+            }
             try others[1].launch()
             try waitUntilReunited(cluster, with: ["1"])
             try waitUntilWell(cluster)

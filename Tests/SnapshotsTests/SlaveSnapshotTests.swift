@@ -77,7 +77,7 @@ import TextProtocol
             try await onLoop { _ in snapshot.tick() }
             #expect(snapshot.rebuildRequest == .waiting && snapshot.progressDescription?.contains("waiting for its turn") == true)
             try await onLoop { _ in
-                snapshot.skipWaiting()
+                snapshot.skipQueue()
                 snapshot.tick()
             }
             #expect(snapshot.rebuildRequest != .waiting && snapshot.isInProgress)

@@ -34,23 +34,6 @@ extension MasterRole {
         return (versions + [.newestSupported]).min() ?? .oldestSupported
     }
 
-    /// The profiles of the connected slaves that hold data.
-    package var slaveProfiles: [NodeID: NodeProfile] {
-        Dictionary(slaves.compactMap { slave in slave.member.flatMap { member in slave.isWitness ? nil : slave.profile.map { (member.id, $0) } } }) {
-            $1
-        }
-    }
-
-    /// Release 0.2.0 takes snapshots without asking, so only its state shows one.
-    var rebuildRequests: [NodeID: RebuildTurns.Request] {
-        var requests: [NodeID: RebuildTurns.Request] = [:]
-        for slave in slaves {
-            guard let id = slave.member?.id else { continue }
-            requests[id] = slave.profile?.rebuildRequest ?? (slave.lastAck.state == .takingSnapshot ? .running : .idle)
-        }
-        return requests
-    }
-
     package var statusFields: [StatusField] {
         var fields = [
             StatusField("received", advertisedPosition), StatusField("committed", advertisedPosition), StatusField("applied", advertisedPosition),

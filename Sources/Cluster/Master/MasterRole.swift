@@ -293,7 +293,7 @@ import SystemIO
         checkQuorumReachable()
         inSyncTracker.updateInSyncSet()
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: delegate.clusterProblem, clusterVersion: clusterVersion)
-        profile.rebuildTurn = rebuildTurns.assign(rebuildRequests, nowMs: EventLoop.nowMs())
+        profile.rebuildTurn = rebuildTurns.assign(slaves.rebuildRequests, nowMs: EventLoop.nowMs())
         profile.verification = delegate.verificationText
         for slave in slaves { slave.sendUpdate(profile) }
         sendHeartbeats()

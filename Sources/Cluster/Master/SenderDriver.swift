@@ -40,10 +40,12 @@ package import Replication
         self.channel = channel
         peerHost = PeerHost(of: channel.descriptor)
         let context = master.context
+        var profile = NodeProfile(layout: context.clusterWideServerSettings)
+        profile.rebuildTurn = .nobody
         machine = SenderMachine(
             context.linkIdentity(over: channel), master: context.id, epoch: master.delegate.elections.epoch, nonce: try Digests.randomBytes(32),
             timeoutMs: context.settings.replication.peerTimeoutMs, nowMs: EventLoop.nowMs(),
-            profile: NodeProfile(layout: context.clusterWideServerSettings))
+            profile: profile)
         channel.highWaterBytes = Self.unsentBytesMax
     }
 
@@ -182,7 +184,7 @@ package import Replication
 
     var slaveProtocolVersion: ProtocolVersion { machine.slaveVersion }
 
-    var profile: NodeProfile? { machine.slaveProfile }
+    fileprivate var profile: NodeProfile? { machine.slaveProfile }
 
     /// The health problem that the slave reported about itself, or nil if it has none.
     var reportedProblem: String? { machine.slaveProfile?.healthProblem }
@@ -258,6 +260,20 @@ package import Replication
         closeReason = closeReason ?? why
         closeFeed()
         channel.close()
+    }
+}
+
+extension [SenderDriver] {
+    /// The profiles of the slaves that hold data.
+    @LoopActor package var profiles: [NodeID: NodeProfile] {
+        reduce(into: [:]) { all, slave in if let id = slave.member?.id, !slave.isWitness { all[id] = slave.profile } }
+    }
+
+    /// Release 0.2.0 takes snapshots without asking, so only its state shows one.
+    @LoopActor var rebuildRequests: [NodeID: RebuildTurns.Request] {
+        reduce(into: [:]) { all, slave in
+            if let id = slave.member?.id { all[id] = slave.profile?.rebuildRequest ?? (slave.lastAck.state == .takingSnapshot ? .running : .idle) }
+        }
     }
 }
 

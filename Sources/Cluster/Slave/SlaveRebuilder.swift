@@ -78,7 +78,7 @@ package import Snapshots
 
     /// Starts a rebuild regardless of the database's contents and of whether it is running.
     package func forceRebuild(_ why: String = "requested by an operator", isAutomatic: Bool = false) throws(ReplyError) {
-        if !isAutomatic, snapshot.rebuildRequest == .waiting { return snapshot.skipWaiting() }
+        if !isAutomatic, snapshot.rebuildRequest == .waiting { return snapshot.skipQueue() }
         if let explanation = snapshot.progressDescription {
             throw ReplyError(.notReady, "this slave is already taking a snapshot: \(explanation); .status shows the progress")
         }
@@ -92,7 +92,8 @@ package import Snapshots
         context.log.logAndAudit("a rebuild of this slave begins", ["why": why])
         policy.forgetAttempts()
         hasLoggedFutileRebuild = false
-        if !isAutomatic { snapshot.skipWaiting() }
+        snapshot.clearRetryDelay()
+        if !isAutomatic { snapshot.skipQueue() }
         if context.directory.state.inDoubtWritesEnd != nil {
             slave.rebuildDivergedDatabase(why)
         } else {

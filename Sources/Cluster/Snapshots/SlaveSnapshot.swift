@@ -162,8 +162,10 @@ import SystemIO
         slave.resumeLink()
     }
 
-    /// Lets the next or the queued snapshot begin without a retry delay or a turn, at an operator's request.
-    package func skipWaiting() { (earliestStartMs, isRequested) = (0, true) }
+    package func clearRetryDelay() { earliestStartMs = 0 }
+
+    /// Lets the next or the queued snapshot begin without a turn, at an operator's request.
+    package func skipQueue() { isRequested = true }
 
     /// Decides whether to take a snapshot. Call when the master reports its position, or reports that it cannot send the next transaction.
     package func beginIfNeeded(_ facts: SnapshotPolicy.Inputs) {
@@ -172,7 +174,7 @@ import SystemIO
         case .replay: if EventLoop.nowMs() >= earliestStartMs { failureReason = nil }
         case .needsOperator(let why): failureReason = "a snapshot would lose what only this node has: \(why)"
         case .snapshot(let why):
-            isFirstCopy = facts.journalEnd == .start && facts.appliedPosition == .start
+            isFirstCopy = facts.journalEnd == .start && facts.appliedPosition == .start && EventLoop.nowMs() >= earliestStartMs
             begin(why)
         }
     }
@@ -195,14 +197,15 @@ import SystemIO
 
     private func start(_ why: String?) {
         state = .queued(why: why)
+        // In a rebuild with a known log, keep receiving, so that this node's acknowledgements still count. Any other link is stuck, and
+        // must be reopened before the master's grant can arrive.
+        if rebuild == nil || !slave.isLogEndKnown { slave.suspendLink() }
         fetchIfItsTurn()
     }
 
     private func fetchIfItsTurn() {
         guard case .queued(let why) = state, isRequested || isFirstCopy || slave.hasRebuildTurn else { return }
         if let why { auditTrail.recordStart(why) }
-        // In a rebuild with a known log, keep receiving, so that this node's acknowledgements still count.
-        if rebuild == nil || !slave.isLogEndKnown { slave.suspendLink() }
         chooseDonorsAndFetch()
     }
 

@@ -48,7 +48,7 @@ import TableChecksums
         // Ending an interrupted run changes the planner, so the plan is adopted afterwards.
         verifier.endBackgroundWork()
         (planner, progressStoredAtMs) = (next, nowMs)
-        verifier.storeDifferences(suspected)
+        if work == .recheck { verifier.storeDifferences(suspected) }
         begin(work == .recheck ? .recheck(suspected.tables) : .scheduled(from: verifier.record.resumesAt))
     }
 

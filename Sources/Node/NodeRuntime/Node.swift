@@ -117,7 +117,7 @@ import TableChecksums
             importKeeper.tick()
             backup.tick()
             if let record = roles.leaderLink?.masterProfile?.verification { verifier.adoptRecord(record) }
-            verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaveProfiles : nil)
+            verifySchedule.tick(slaves: database.settingsDuty == .master ? roles.current.master?.slaves.profiles : nil)
             if !clients.sharedState.replicas.sortedByServerID.isEmpty { context.replicationLog.recordBinlogUse() }
             roles.leaderSearch.tick()
             context.warnIfCertificateExpires()

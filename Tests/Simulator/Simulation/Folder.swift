@@ -63,6 +63,9 @@ extension SimulatedNode {
         guard list.configuration.stamp > configuration.stamp || isFromMaster && list.split?.id != folder.list.split?.id else { return }
         switch list.validationError(for: folder.identity) {
         case nil:
+            if folder.hasYielded, configuration.member(id)?.kind == .learner, list.configuration.member(id)?.kind == .voter {
+                guard store({ $0.hasYielded = false }) else { return }
+            }
             // Now it is known where the leader is.
             if store(list), following.leader == nil, let leader = election.leader, leader != id { follow(leader) }
         // It is older than this node is a member.

@@ -120,8 +120,9 @@ extension SimulatedNode {
         cluster.checkGivingWay(self, to: cluster.nodes[winner.place])
         let (undone, reports): (WriterID?, Bool) = (side.split?.id ?? folder.undone, losesWrites && !cluster.breaks(.cutOffNotReported))
         guard store({ ($0.hasYielded, $0.undone, $0.hasCutOffWrites) = (true, undone, $0.hasCutOffWrites || reports) }) else { return false }
+        let isStored: Bool = list.validationError(for: folder.identity) != nil || store(list)
         perform(election.resign(.othersWentOn(winner.id), nowMs: nowMs))
-        return list.validationError(for: folder.identity) != nil || store(list)
+        return isStored
     }
 
     /// A snapshot replaces the database of a node that has given way. The model keeps only what both logs have.

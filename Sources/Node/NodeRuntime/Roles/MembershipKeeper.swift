@@ -59,6 +59,10 @@ import SystemIO
         case .ignored: break
         case .refused(let problem): log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
         case .newer(let list):
+            // A master makes a learner a voter only when it has caught up, and may need its vote from then on.
+            if context.membership.configuration.member(context.id)?.kind == .learner, list.configuration.member(context.id)?.kind == .voter {
+                node.roles.caughtUpWithMaster()
+            }
             do throws(SystemError) { try context.membership.install(list) } catch {
                 return log.error("the list of members could not be stored", ["error": "\(error)"])
             }

@@ -87,8 +87,8 @@ import SystemIO
         case .outbid: elections.outbid(epoch)
         case .keepsWrites:
             standoffs[id] = """
-                Node \(id) has writes that this master lacks, and stays out while no client has written here since the forced promotion. \
-                The first write here discards them; to keep them, promote node \(id) instead.
+                This master lacks writes of node \(id), which stays out while no client has written here since the forced promotion. \
+                The first write here discards them; to keep them, bring back a majority of its side, or run .promote force on it.
                 """
         case .yield, .yieldIfUnwritten:
             guard let list = listText.flatMap(Membership.parse) else { return }

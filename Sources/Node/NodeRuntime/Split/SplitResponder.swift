@@ -34,7 +34,7 @@ import PeerTransport
             return nil
         }
         return
-            "Node \(master) was promoted by force and lacks writes that this node has, so this node does not follow it before a client writes there."
+            "This node has writes that node \(master) lacks, which was promoted by force. It does not follow that node before a client writes there."
     }
 
     /// Returns no rows if this node can't answer now.
@@ -66,7 +66,7 @@ import PeerTransport
         let rival: Split? = context.splitSide.excludes(claimant) ? context.splitSide.split : nil
         return .leader(
             ExcludedNode.Leader(
-                isWorking: master.takeover == nil && (elections.hasMajorityContact || needsNoOther),
+                isWorking: master.takeover == nil && master.writeRefusal == nil && (elections.hasMajorityContact || needsNoOther),
                 servedMs: master.takeover == nil ? tenure.servedMs(nowMs: EventLoop.nowMs()) : nil,
                 lastClientCommit: context.appliedPosition.lastClientCommit, rivalClaim: rival.map { ($0, party.claim?.lastWrite) }))
     }
