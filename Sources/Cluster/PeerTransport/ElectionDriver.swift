@@ -323,7 +323,7 @@ package import Telemetry
         case .announceLeader(let epoch, let byForce):
             if byForce, leader != id, ignoresForcedMaster { return [] }
             if epoch >= election.epoch { perform(election.recordLeaderContact(id, epoch: epoch, nowMs: now)) }
-            return [.epoch(election.epoch), side]
+            return [.epoch(election.epoch)] + (context.directory.state.yieldedToRival ? [side] : [])
         case .memberList, .claim: return []
         case .storeInSyncRecord(let record):
             // The record comes from the leader of this epoch, or of a later one that this node has not heard of yet.

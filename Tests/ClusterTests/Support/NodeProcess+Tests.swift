@@ -75,7 +75,9 @@ extension NodeProcess: ReachedDatabase {
 
     /// The times in the log at which the first snapshot began and was in use. They sort as text, and are empty if they are missing.
     var firstSnapshotPeriod: (began: Substring, ended: Substring) {
-        func time(_ event: String) -> Substring { logText.split(separator: "\n").first { $0.contains(event) }?.prefix { $0 != " " } ?? "" }
+        func time(_ event: String) -> Substring {
+            logText.split(separator: "\n").first { $0.contains("msg=\"\(event)\"") }?.prefix { $0 != " " } ?? ""
+        }
         return (time("taking a snapshot"), time("the snapshot is in use"))
     }
 }

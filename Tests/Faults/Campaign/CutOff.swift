@@ -38,7 +38,8 @@ struct CutOff {
             for more in 0..<3 { _ = cutOff.ask("INSERT INTO campaign.apart VALUES (\(1000 * (more + 1) + value))") }
         }
         try cluster.network.heal()
-        if let silence = try wait(milliseconds: 60_000, until: { cutOff.health?.contains("were cut off") == true ? nil : cutOff.health ?? "no answer" }) {
+        let silence = try wait(milliseconds: 60_000) { cutOff.health?.contains("were cut off") == true ? nil : cutOff.health ?? "no answer" }
+        if let silence {
             return Violation(.notRecovered, nil, "node \(cutOff.number) does not report that its writes were cut off: \(silence)")
         }
         _ = cutOff.ask(".acknowledge", secondsMax: 10)

@@ -22,9 +22,11 @@ extension SimulatedNode {
 
     /// Runs a check against the history of this node's side.
     func check(_ body: (inout Checker) -> Void) {
-        guard isOnForcedSide, cluster.forced != nil else { return body(&cluster.checker) }
-        body(&cluster.forced!.checker)
-        if let violation = cluster.forced?.checker.violation { cluster.checker.report(violation) }
+        // The record is taken out, so that the checker's history is not copied.
+        guard isOnForcedSide, var forced = cluster.forced.take() else { return body(&cluster.checker) }
+        body(&forced.checker)
+        cluster.forced = forced
+        if let violation = forced.checker.violation { cluster.checker.report(violation) }
     }
 
     func promoteByForce(as promoted: WriterID) {
