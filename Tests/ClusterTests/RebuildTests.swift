@@ -93,6 +93,17 @@ extension WholeClusters {
             }
         }
 
+        @Test func `automatic rebuilds run one at a time`() throws {
+            try Cluster.run { cluster in
+                try fill(cluster)
+                for slave in cluster.slaves { try slave.root("INSERT INTO d.t VALUES (99, 99)") }
+                for slave in cluster.slaves { try waitUntil("it is rebuilt", within: 90) { slave.logText.contains("the snapshot is in use") } }
+                let periods = cluster.slaves.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
+                #expect(!periods[0].began.isEmpty && periods[0].ended <= periods[1].began, "\(periods)")
+                try cluster.requireSameEverywhere()
+            }
+        }
+
         @Test func `a thread that was killed, and a lock, are waited for`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)

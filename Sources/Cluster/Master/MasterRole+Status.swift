@@ -84,13 +84,13 @@ extension MasterRole {
             }
             return slave.lagMs.flatMap { $0 > NodeStatus.healthyLagMsMax ? "\(who) is \($0 / 1000) s behind" : nil }
         }
-        guard list.isEmpty else { return "This master serves, but \(list.joined(separator: "; "))." }
         // Omit a slave's problem if the master has the same one, such as paused failover, so that it is reported only once.
         let reports = slaves.compactMap { slave in
             slave.member.flatMap { member in
                 slave.reportedProblem.flatMap { $0 == delegate.localProblem ? nil : "Node \(member.id) at \(member.address) reports: \($0)" }
             }
         }
+        guard list.isEmpty else { return (["This master serves, but \(list.joined(separator: "; "))."] + reports).joined(separator: " ") }
         return reports.isEmpty ? nil : (["This master serves."] + reports).joined(separator: " ")
     }
 }

@@ -47,8 +47,9 @@ import SystemIO
         // Ignore member lists until the master has admitted this node and assigned its ID.
         guard directory.state.id != nil else { return }
         let list = Membership.parse(text)
-        // Accept the member list of a forced promotion only from the promoted master itself.
-        if let list, list.isFromForcedPromotion, !context.membership.list.isFromForcedPromotion, !isFromMaster { return }
+        if let list, !context.splitSide.mayInstall(list, isFromMaster: isFromMaster) { return }
+        // Release 0.2.0 does not say whom it excludes, so accept its forced list only from the promoted master itself.
+        if let list, list.isFromForcedPromotion, list.split == nil, !context.membership.list.isFromForcedPromotion, !isFromMaster { return }
         if case .master = node.roles.current {
             // A leader keeps its own list. It steps down if the received list has a later epoch.
             if let list { node.elections.observeEpoch(list.configuration.stamp.epoch) }
@@ -58,6 +59,10 @@ import SystemIO
         case .ignored: break
         case .refused(let problem): log.error("another node's list of members is invalid and was ignored", ["why": problem.explanation])
         case .newer(let list):
+            // A master makes a learner a voter only when it has caught up, and may need its vote from then on.
+            if context.membership.configuration.member(context.id)?.kind == .learner, list.configuration.member(context.id)?.kind == .voter {
+                node.roles.caughtUpWithMaster()
+            }
             do throws(SystemError) { try context.membership.install(list) } catch {
                 return log.error("the list of members could not be stored", ["error": "\(error)"])
             }
