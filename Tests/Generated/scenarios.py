@@ -150,7 +150,7 @@ def subcommand(name: str, *words: object, codes: tuple[int, ...] = (0,)) -> Call
 PLAIN_COMMANDS = [
     ".ping", ".role", ".status", ".nodes", ".format tsv", ".sql 8\nSELECT 1", ".reset", ".auth app secret", ".consistency linearizable",
     ".max-staleness 5000", ".outcome unused", ".digests", ".settings", ".sessions", ".events", ".cluster", ".history", ".inspect", ".import status",
-    ".backup status", ".whoami", ".help", ".quit", ".verify marks", ".promote"]
+    ".backup status", ".whoami", ".help", ".quit", ".verify marks", ".promote", ".acknowledge"]
 
 # The scenarios run in this order. Those that restart or replace something come last, because they also discard stale state.
 SCENARIOS: dict[str, Callable[[Operator], str]] = {
@@ -172,6 +172,7 @@ SCENARIOS: dict[str, Callable[[Operator], str]] = {
     "ddbnode console": subcommand("console", "--on-master", "-e", "DELETE FROM marks.marks WHERE mark < 1000"),
     "ddbnode status": subcommand("status"),
     "ddbnode doctor": subcommand("doctor", codes=(0, 1)),
+    "ddbnode acknowledge": subcommand("acknowledge", "--yes"),
     "ddbnode history": subcommand("history"),
     "ddbnode settings": subcommand("settings"),
     "ddbnode verify": subcommand("verify"),

@@ -26,7 +26,8 @@ struct RepetitionTests {
     private func looks(_ sql: String) -> [String] {
         (sorted(sql).classification?.determinism.tablePreconditions ?? []).map {
             let database = $0.database.map { String(decoding: $0, as: UTF8.self) + "." } ?? ""
-            return "\(database)\(String(decoding: $0.table, as: UTF8.self)): \($0.requirement)"
+            let requirement = if case .hasReplicableColumns = $0.requirement { "hasReplicableColumns" } else { "\($0.requirement)" }
+            return "\(database)\(String(decoding: $0.table, as: UTF8.self)): \(requirement)"
         }
     }
 
@@ -116,7 +117,7 @@ struct RepetitionTests {
             #expect(looks("ALTER TABLE d.t ADD COLUMN c VARCHAR(80) DEFAULT \(value)") == ["d.t: isEmpty"], "\(value)")
             #expect(looks("ALTER TABLE t ADD (b INT, c VARCHAR(80) NOT NULL DEFAULT \(value) COMMENT 'x')") == ["t: isEmpty"], "\(value)")
             #expect(looks("ALTER TABLE t ADD b INT, ADD IF NOT EXISTS c TEXT DEFAULT \(value) AFTER b") == ["t: isEmpty"], "\(value)")
-            #expect(looks("ALTER TABLE t MODIFY c VARCHAR(80) DEFAULT \(value)") == [], "\(value)")
+            #expect(looks("ALTER TABLE t MODIFY c VARCHAR(80) DEFAULT \(value)") == ["t: hasReplicableColumns"], "\(value)")
             #expect(looks("ALTER TABLE t ALTER c SET DEFAULT \(value)") == [], "\(value)")
         }
         for value in [
@@ -134,7 +135,8 @@ struct RepetitionTests {
         #expect(looks("ALTER TABLE t ADD id INT AUTO_INCREMENT PRIMARY KEY FIRST") == ["t: hasStableRowOrder"])
         #expect(looks("ALTER TABLE `t` ADD COLUMN (`id` BIGINT NOT NULL AUTO_INCREMENT, KEY (id))") == ["t: hasStableRowOrder"])
         #expect(looks("ALTER TABLE t ADD id SERIAL") == ["t: hasStableRowOrder"])
-        #expect(looks("ALTER TABLE t MODIFY id INT NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=5") == ["t: hasStableRowOrder"])
+        #expect(
+            looks("ALTER TABLE t MODIFY id INT NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=5") == ["t: hasReplicableColumns", "t: hasStableRowOrder"])
         #expect(looks("ALTER IGNORE TABLE t ADD UNIQUE (k)") == ["t: hasStableRowOrder"])
         #expect(looks("ALTER TABLE t ADD PRIMARY KEY (id), ADD COLUMN serial INT, AUTO_INCREMENT=7") == [])
     }

@@ -116,13 +116,14 @@ package struct ApplyPlanner: Sendable {
     private static func mayName(_ name: TableMap.Name, in bytes: UnsafeRawBufferPointer) -> Bool {
         let isWordByte: (UInt8) -> Bool = { (0x61...0x7a).contains($0 | 0x20) || (0x30...0x39).contains($0) || $0 == 0x5f }
         guard name.table.utf8.allSatisfy(isWordByte) else { return true }
-        let wanted = name.table.utf8.lazy.map { $0 | 0x20 }
+        // A version comment's number, or the length byte of a table map, may adjoin the name.
+        let isDigit: (UInt8) -> Bool = { (0x30...0x39).contains($0) }
+        let wanted = name.table.utf8.drop(while: isDigit).map { $0 | 0x20 }
         var rest = bytes
         while let header = EventHeader(rest) {
             if header.type == .queryCompressed { return true }
-            // A name may follow a version comment's number or a length byte, so only its end is certain to be a boundary.
             let words = rest[..<(header.eventBytes - checksumBytes)].split { !isWordByte($0) }
-            if words.contains(where: { $0.suffix(wanted.count).lazy.map { $0 | 0x20 }.elementsEqual(wanted) }) { return true }
+            if words.contains(where: { $0.drop(while: isDigit).lazy.map { $0 | 0x20 }.elementsEqual(wanted) }) { return true }
             rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
         }
         return false

@@ -79,7 +79,7 @@ final class ObjectCatalog {
 
     private static func definitionsSQL(_ hazard: Hazard) -> String {
         var sources: [(name: String, body: String, rest: String)] = [
-            ("name", "body_utf8", "mysql.proc WHERE db <> 'sys'"),
+            ("name", "body_utf8", "mysql.proc WHERE definer <> 'mariadb.sys@localhost' AND db <> 'sys'"),
             ("EVENT_OBJECT_TABLE", "ACTION_STATEMENT", "information_schema.TRIGGERS WHERE EVENT_OBJECT_SCHEMA NOT IN \(systemDatabases)"),
             ("TABLE_NAME", "VIEW_DEFINITION", "information_schema.VIEWS WHERE TABLE_SCHEMA NOT IN \(systemDatabases)"),
         ]
