@@ -129,7 +129,7 @@ extension WholeClusters {
                 for sql in [".consistency local", "START TRANSACTION READ ONLY", "SELECT SUM(v) FROM t"] { try reader.run(sql) }
                 try blocker.run("COMMIT")
                 for sql in ["INSERT INTO t VALUES (0, 0)", "ALTER TABLE other ADD j INT"] { try driver.run(sql) }
-                try cluster.waitForSlaves()
+                try cluster.waitForSlaves(within: 20)
                 #expect(try hasIndex() && reader.run("SELECT SUM(v) FROM t") == ["0"])
                 switch end {
                 case "promotion":

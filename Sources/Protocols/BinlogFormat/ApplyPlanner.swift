@@ -112,18 +112,25 @@ package struct ApplyPlanner: Sendable {
         return counts.isEmpty ? nil : BulkChange(gtid: first.gtid, isTransactional: first.isTransactional, rowCounts: counts)
     }
 
-    /// Returns false only if the name has the same bytes in every character set and quoting style, and no event has or can hide them.
+    /// Returns false only if no table map has the table, and no statement can spell its name.
     private static func mayName(_ name: TableMap.Name, in bytes: UnsafeRawBufferPointer) -> Bool {
         let isWordByte: (UInt8) -> Bool = { (0x61...0x7a).contains($0 | 0x20) || (0x30...0x39).contains($0) || $0 == 0x5f }
+        // A version comment's number may adjoin the name.
+        let folded: (any Collection<UInt8>) -> [UInt8] = { Array($0).drop { (0x30...0x39).contains($0) }.map { $0 | 0x20 } }
+        // Other names have different bytes in some character sets and quoting styles.
         guard name.table.utf8.allSatisfy(isWordByte) else { return true }
-        // A version comment's number, or the length byte of a table map, may adjoin the name.
-        let isDigit: (UInt8) -> Bool = { (0x30...0x39).contains($0) }
-        let wanted = name.table.utf8.drop(while: isDigit).map { $0 | 0x20 }
+        let wanted = folded(name.table.utf8)
         var rest = bytes
         while let header = EventHeader(rest) {
-            if header.type == .queryCompressed { return true }
-            let words = rest[..<(header.eventBytes - checksumBytes)].split { !isWordByte($0) }
-            if words.contains(where: { $0.drop(while: isDigit).lazy.map { $0 | 0x20 }.elementsEqual(wanted) }) { return true }
+            let event = UnsafeRawBufferPointer(rebasing: rest[..<header.eventBytes])
+            switch header.type {
+            case .queryCompressed: return true
+            case .tableMap: if TableMap(event)?.name == name { return true }
+            case .query:
+                guard let text = try? QueryEvent.textRange(header, head: event) else { return true }
+                if event[text].split(whereSeparator: { !isWordByte($0) }).contains(where: { folded($0) == wanted }) { return true }
+            default: break
+            }
             rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
         }
         return false

@@ -1,4 +1,4 @@
-/// Parses just enough of a query event to recognize the COMMIT or ROLLBACK that ends a transaction.
+/// Parses just enough of a query event to find its text.
 ///
 /// Source: https://mariadb.com/kb/en/query_event/
 enum QueryEvent {
@@ -10,13 +10,19 @@ enum QueryEvent {
     ///
     /// `head` is a prefix of the event. An event that extends beyond it is too long to be either word, as is every compressed event.
     static func endsTransaction(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Bool {
+        let text = try textRange(header, head: head)
+        guard text.upperBound <= head.count else { return false }
+        return head[text].elementsEqual("COMMIT".utf8) || head[text].elementsEqual("ROLLBACK".utf8)
+    }
+
+    /// Returns the offsets of the text within the whole event.
+    static func textRange(_ header: EventHeader, head: UnsafeRawBufferPointer) throws(BinlogError) -> Range<Int> {
         guard let databaseBytes = head.littleEndian(at: databaseLengthOffset, as: UInt8.self),
             let statusBytes = head.littleEndian(at: statusLengthOffset, as: UInt16.self)
         else { throw .malformed(header.type) }
         let start = fixedBytes + Int(statusBytes) + Int(databaseBytes) + 1
         let end = header.eventBytes - checksumBytes
         guard start <= end else { throw .malformed(header.type) }
-        guard end <= head.count else { return false }
-        return head[start..<end].elementsEqual("COMMIT".utf8) || head[start..<end].elementsEqual("ROLLBACK".utf8)
+        return start..<end
     }
 }
