@@ -115,6 +115,36 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a function's assignment to a carried variable reaches the next write`() throws {
+            let schema = ["CREATE TABLE t (i INT)", "CREATE FUNCTION keep(a INT) RETURNS INT BEGIN SELECT a INTO @x; RETURN a; END"]
+            try Cluster.runWithSchema(schema) { cluster in
+                let driver = try session(cluster.slave(2), "SET @x = 1")
+                try cluster.switchOver(to: cluster.slave(1))
+                for sql in ["SELECT keep(6)", "INSERT INTO t VALUES (@x)"] { try driver.run(sql) }
+                try cluster.switchOver(to: cluster.master)
+                #expect(try driver.run("SELECT i + @x FROM t") == ["12"])
+            }
+        }
+
+        @Test func `the node's own queries leave the count of found rows alone`() throws {
+            let schema = [counters("t"), "CREATE TABLE plain (i INT)", "CREATE SEQUENCE s"]
+            try Cluster.runWithSchema(schema) { cluster in
+                for node in [cluster.master, cluster.slave(1)] {
+                    let driver = try session(node, "INSERT INTO plain VALUES (0)", "PREPARE found FROM 'SELECT FOUND_ROWS()'", "BEGIN")
+                    for sql in ["SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_7 LIMIT 1", "INSERT INTO t (n) VALUES (1)"] { try driver.run(sql) }
+                    #expect(try driver.run("EXECUTE found") == ["7"])
+                    for sql in ["INSERT INTO t (n) VALUES (1)", "INSERT INTO plain SELECT * FROM seq_1_to_5"] { try driver.run(sql) }
+                    #expect(try driver.run("SELECT FOUND_ROWS()") == ["5"])
+                    try driver.run("COMMIT")
+                }
+                let driver = try session(cluster.slave(2), "INSERT INTO plain VALUES (0)")
+                try cluster.switchOver(to: cluster.slave(1))
+                try driver.run("PREPARE last FROM 'SELECT LASTVAL(s)'")
+                try driver.refused(1105, "EXECUTE last")
+                #expect(try driver.run("SELECT NEXTVAL(s)") == driver.run("EXECUTE last"))
+            }
+        }
+
         @Test func `new sessions set their variables and read through switchovers`() throws {
             try Cluster.runWithSchema([counters("t")]) { cluster in
                 let isOver = Atomic(false)

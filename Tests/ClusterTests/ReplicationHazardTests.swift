@@ -42,6 +42,7 @@ extension WholeClusters {
             let unsafe = [
                 "DATE AS (DATE(ts)) STORED", "DATETIME AS (`TS`) PERSISTENT", "BIGINT AS (UNIX_TIMESTAMP(dt)) STORED", "TIMESTAMP AS (dt) STORED",
                 "BOOL AS (ts < dt) STORED", "INT AS (TIMESTAMPDIFF(HOUR, ts, ts2)) STORED", "BOOL AS (ts + INTERVAL 1 DAY < ts2) STORED",
+                "DATE AS (DATE(ts)) VIRTUAL UNIQUE",
             ]
             let versioning = "rs BIGINT UNSIGNED AS ROW START, re BIGINT UNSIGNED AS ROW END, PERIOD FOR SYSTEM_TIME (rs, re)"
             try Cluster.runWithSchema(["CREATE TABLE t (\(columns), url TEXT UNIQUE)"]) { cluster in
@@ -55,6 +56,7 @@ extension WholeClusters {
                 }
                 for sql in [
                     "ALTER TABLE t MODIFY dt TIMESTAMP NULL", "ALTER TABLE t ADD g INT AS (DAY(g1)) STORED",
+                    "CREATE INDEX k ON t (n, g1)", "ALTER TABLE t ADD KEY k (g1 DESC)", "CREATE TABLE u (\(columns), g \(safe[1]), KEY (g))",
                     "CREATE TABLE u (g DATE AS (DATE(ts)) STORED) SELECT * FROM safe0",
                     "CREATE TABLE u (i INT, \(versioning)) WITH SYSTEM VERSIONING",
                     "ALTER TABLE safe0 ADD \(versioning.replacing(", ", with: ", ADD ")), ADD SYSTEM VERSIONING",
@@ -76,10 +78,15 @@ extension WholeClusters {
                     try node.root("SET sql_log_bin = 0; CREATE TABLE d.older (i INT, \(versioning)) WITH SYSTEM VERSIONING")
                 }
                 for sql in ["ALTER TABLE old MODIFY n BIGINT, ADD h INT AS (n) STORED", "INSERT INTO old (id) VALUES (1)"] { try driver.run(sql) }
+                for sql in [
+                    "CREATE INDEX k ON t (g0, ts)", "CREATE TABLE history (id INT PRIMARY KEY) WITH SYSTEM VERSIONING",
+                    "CREATE TABLE orphan (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES history (id) ON DELETE CASCADE)",
+                    "CREATE TABLE child (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES history (id) ON DELETE CASCADE ON UPDATE CASCADE)",
+                ] { try driver.run(sql) }
                 for name in ["old", "older"] { try driver.refused(1235, "CREATE TABLE u LIKE \(name)") }
                 let report = Processes.shell("\(NodeProcess.binary) doctor 127.0.0.1:\(cluster.master.port) --output \(cluster.master.data)/report")
                     .output
-                #expect(report.matches(of: /The table (\S+) can differ/).map(\.1) == ["`d`.`old`", "`d`.`older`"], "\(report)")
+                #expect(report.matches(of: /The table (\S+) can differ/).map(\.1) == ["`d`.`old`", "`d`.`older`", "`d`.`orphan`"], "\(report)")
             }
         }
 
@@ -87,7 +94,8 @@ extension WholeClusters {
             let schema = [
                 "CREATE SEQUENCE up NOCACHE", "CREATE SEQUENCE down INCREMENT -2 CACHE 2",
                 "CREATE TABLE t (id BIGINT PRIMARY KEY DEFAULT NEXTVAL(up), other INT DEFAULT NEXTVAL(down), v INT)",
-                "CREATE TABLE child (p BIGINT, FOREIGN KEY (p) REFERENCES t (id))", "INSERT INTO t (v) SELECT seq FROM seq_1_to_9",
+                "CREATE TABLE child (p BIGINT, FOREIGN KEY (p) REFERENCES t (id))", "INSERT INTO t (v) SELECT seq FROM seq_1_to_8",
+                "INSERT INTO t VALUES (9223372036854775807, -2147483648, 0)",
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 for count in [10, 11] {
@@ -100,6 +108,30 @@ extension WholeClusters {
         }
 
         private static let keyless = ["CREATE TABLE t SELECT seq AS id, 0 AS v FROM seq_1_to_3000", "CREATE TABLE other (i INT PRIMARY KEY)"]
+
+        @Test func `a bulk change whose trigger writes a MyISAM table is applied once`() throws {
+            let schema = [
+                "CREATE TABLE t (KEY (v)) SELECT 0 AS v, seq AS id FROM seq_1_to_3000", "CREATE TABLE journal (id INT) ENGINE=MyISAM",
+                "CREATE TRIGGER noted AFTER UPDATE ON t FOR EACH ROW INSERT INTO journal VALUES (NEW.id)",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                try Driver(cluster.master, database: "d").run("UPDATE t SET id = id + 5000 ORDER BY id DESC")
+                try cluster.waitForSlaves(within: 120)
+                for node in cluster.nodes { #expect(try node.root("SELECT COUNT(*) FROM d.journal") == "3000") }
+            }
+        }
+
+        @Test func `a slave adds the index once a reader has left`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t SELECT seq AS id, 0 AS v FROM seq_1_to_60000"]) { cluster in
+                let (slave, reader) = (cluster.slave(1), try Driver(cluster.slave(1), database: "d"))
+                for sql in ["START TRANSACTION READ ONLY", "SELECT v FROM t LIMIT 1"] { try reader.run(sql) }
+                try Driver(cluster.master, database: "d").run("UPDATE t SET v = 1")
+                try waitUntil("the slave has failed to add the index") { slave.logText.contains("applied without an index") }
+                try reader.run("COMMIT")
+                try waitUntil("the slave has added the index") { slave.logText.contains("has an index for one bulk change") }
+                try cluster.requireSameEverywhere()
+            }
+        }
 
         @Test func `XA and readers get no temporary index in their way`() throws {
             try Cluster.runWithSchema(Self.keyless, ["replication": #"{"readerGraceMs": 300}"#]) { cluster in

@@ -65,7 +65,8 @@ class Inspection:
             # A former master's database restarts, so only the new master's log can be read.
             if (current := self.bed.master()) is not master:
                 writers.add(server_id(current))
-            foreign = [gtid for gtid in binlog_state(current) - before if gtid.split("-")[1] not in writers]
+            last = max((int(gtid.split("-")[2]) for gtid in before), default=0)
+            foreign = [gtid for gtid in binlog_state(current) if int(gtid.split("-")[2]) > last and gtid.split("-")[1] not in writers]
             require(not foreign, f"node {master.number} logged {foreign}, which does not have its server ID")
             self.bed.cluster.wait_until_well()
             self.bed.catch_up()

@@ -47,6 +47,7 @@ class Table:
     base: int
     definition: str = ""
     is_versioned: bool = False
+    has_versioned_ancestor: bool = False
     is_partitioned: bool = False
     has_fulltext: bool = False
     has_view: bool = False
@@ -102,7 +103,7 @@ COLUMNS = [
     (0.3, "doubled INT AS (v * 2) VIRTUAL, KEY (doubled)"),
     (0.15, "label VARCHAR(20) AS (CONCAT(k, ':', v)) STORED"),
     (0.1, "size INT AS (LENGTH(s)) VIRTUAL"),
-    (0.1, "day DATE AS (DATE(ts)) STORED"),
+    (0.1, "day DATE AS (DATE(ts)) {kept}"),
     (0.2, "hidden INT INVISIBLE DEFAULT 7"),
     (0.15, "changed TIMESTAMP(6) NOT NULL DEFAULT NOW(6) ON UPDATE NOW(6)"),
     (0.1, "amount DECIMAL(8, 2) DEFAULT 1.5, ratio DOUBLE DEFAULT 0.1, state ENUM('new', 'old') DEFAULT 'new', data BLOB DEFAULT x'00ff'"),
@@ -170,7 +171,10 @@ class SchemaGenerator:
             self.need("numbers")
         base = [f"id BIGINT{identity.get(table.key, '')}", "k INT NOT NULL", "v INT", "s TEXT", "parent BIGINT",
                 "ref BIGINT" + (" DEFAULT NEXTVAL(numbers)" if draws else ""), "note VARCHAR(60)", "ts TIMESTAMP NULL"]
-        return base + [column for probability, column in COLUMNS if self.chance(probability, if_relational=2 * probability * ("KEY" in column))]
+        chosen = [column for probability, column in COLUMNS if self.chance(probability, if_relational=2 * probability * ("KEY" in column))]
+        # A node refuses to store or index a value that depends on the time zone, and a session without its table would test little.
+        kept = "VIRTUAL" if self.profile.is_comparable else "STORED" if len(chosen) % 2 else "VIRTUAL, KEY (day)"
+        return base + [column.format(kept=kept) for column in chosen]
 
     def keys(self, table: Table) -> list[str]:
         keys = []
@@ -188,7 +192,15 @@ class SchemaGenerator:
         parents = [other for other in self.schema.tables if other.key is not Key.NONE and not other.is_partitioned]
         if parents and self.chance(self.foreign_key_chance, if_relational=1):
             on_delete, on_update = (self.dice.choice(["CASCADE"] * 4 + ["SET NULL", "RESTRICT"]) for _ in range(2))
-            keys.append(f"FOREIGN KEY (parent) REFERENCES {self.dice.choice(parents).name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
+            parent = self.dice.choice(parents)
+            table.has_versioned_ancestor = parent.is_versioned or parent.has_versioned_ancestor
+            if table.is_versioned and self.profile.is_comparable:
+                # A node refuses a cascade into a versioned table.
+                on_delete = on_update = "RESTRICT"
+            elif table.has_versioned_ancestor:
+                # Different rules crash any replica, as Docs/Limitations.md says.
+                on_update = on_delete
+            keys.append(f"FOREIGN KEY (parent) REFERENCES {parent.name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
         return keys
 
     def first_rows(self, table: Table) -> str:

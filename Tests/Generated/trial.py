@@ -140,6 +140,9 @@ class Trial:
                 if index == self.pause and step.sql == "ROLLBACK":
                     # This may end a lost transaction, for which no server can warn that non-transactional changes remain.
                     found = replace(found, warnings=expected.warnings)
+                if "FOUND_ROWS()" in step.sql and index and self.expected[index - 1].error:
+                    # The value is undefined after a failed query. One server may even return that of an earlier session.
+                    found = replace(found, rows=expected.rows)
                 renaming.reply(expected, found, expected.affected if FRESH_INSERT.match(step.sql) else 1)
             except CheckError as error:
                 raise CheckError(f"statement {index + 1}: {error}") from error

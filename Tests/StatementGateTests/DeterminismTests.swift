@@ -137,19 +137,19 @@ struct RepetitionTests {
         #expect(looks("ALTER TABLE t ADD id SERIAL") == ["t: hasStableRowOrder"])
         #expect(
             looks("ALTER TABLE t MODIFY id INT NOT NULL AUTO_INCREMENT, AUTO_INCREMENT=5") == ["t: hasReplicableColumns", "t: hasStableRowOrder"])
-        #expect(looks("ALTER IGNORE TABLE t ADD UNIQUE (k)") == ["t: hasStableRowOrder"])
-        #expect(looks("ALTER TABLE t ADD PRIMARY KEY (id), ADD COLUMN serial INT, AUTO_INCREMENT=7") == [])
+        #expect(looks("ALTER IGNORE TABLE t ADD UNIQUE (k)") == ["t: hasReplicableColumns", "t: hasStableRowOrder"])
+        #expect(looks("ALTER TABLE t ADD PRIMARY KEY (id), ADD COLUMN serial INT, AUTO_INCREMENT=7") == ["t: hasReplicableColumns"])
     }
 
     @Test func `tables are looked at where keys, versions or names matter`() {
         #expect(looks("RENAME TABLE a TO b, d.c TO e").count == 2)
         #expect(looks("CREATE SPATIAL INDEX s ON t (g)") == ["t: hasUniqueKey(besides: [])"])
         #expect(looks("ALTER TABLE t ADD SPATIAL INDEX (g)") == ["t: hasUniqueKey(besides: [])"])
-        #expect(looks("ALTER TABLE t ADD SPATIAL INDEX (g), ADD PRIMARY KEY (a)") == [])
+        #expect(looks("ALTER TABLE t ADD SPATIAL INDEX (g), ADD PRIMARY KEY (a)") == ["t: hasReplicableColumns"])
         #expect(looks("ALTER TABLE t DROP PRIMARY KEY").count == 1)
         #expect(looks("ALTER TABLE t DROP FOREIGN KEY f, DROP PARTITION p") == [])
         #expect(looks("ALTER TABLE t ADD SYSTEM VERSIONING") == ["t: hasNoCascade"])
-        #expect(looks("ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p (a) ON DELETE CASCADE") == ["t: isUnversioned"])
+        #expect(looks("ALTER TABLE t ADD FOREIGN KEY (a) REFERENCES p (a) ON DELETE CASCADE") == ["t: hasReplicableColumns", "t: isUnversioned"])
         #expect(refusal("CREATE PROCEDURE p() RENAME TABLE a TO b") == nil)
     }
 

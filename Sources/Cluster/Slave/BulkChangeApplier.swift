@@ -12,12 +12,15 @@ import Replication
 ///        │     └─too slow─► roll back ─┐                                  │
 ///        └─────────────────────────────┴─► create ─► apply ─► drop ───────┘
 ///
+/// If a reader keeps the index from being created, trials of doubling length alternate with further attempts.
 /// An index that a reader keeps from being dropped stays while later transactions are applied. Only DDL and XA that name its table wait.
 @LoopActor final class BulkChangeApplier {
     private typealias Table = TemporaryIndexes.Table
 
     private static let retryMs: Int = 500
     private static let waitMs: Int = 60_000
+    /// A transaction that cannot be rolled back waits for its index this many times, a second each.
+    private static let createAttemptsMax: Int = 30
 
     let indexes: TemporaryIndexes
     private let context: NodeContext
@@ -70,13 +73,14 @@ import Replication
 
     private func choose(_ tables: [Table], _ change: BulkChange) {
         var (limits, candidates, budgetMs, needsIndex): ([TableMap.Name: Int], [Table], Int, Bool) = ([:], [], 0, false)
+        let canRollBack = Self.canRollBack(change, tables)
         for (name, keys) in tables {
             guard !keys.hasUniqueKey, keys.indexColumnsSQL != nil else {
                 limits[name] = .max
                 continue
             }
             let rows = change.rowCounts[name] ?? 0
-            switch BulkApplyMethod(changedRows: rows, tableRows: keys.rowCount, hasAnyIndex: keys.hasAnyIndex, canRollBack: change.isTransactional) {
+            switch BulkApplyMethod(changedRows: rows, tableRows: keys.rowCount, hasAnyIndex: keys.hasAnyIndex, canRollBack: canRollBack) {
             case .plain: continue
             case .trial(let milliseconds): (budgetMs, limits[name]) = (budgetMs + milliseconds, 2 * rows)
             case .index: needsIndex = true
@@ -95,16 +99,22 @@ import Replication
         awaitApplied(change.gtid.sequence, milliseconds: budgetMs) { [self] in $0 ? finish() : abandonTrial(candidates, change) }
     }
 
-    private func abandonTrial(_ tables: [Table], _ change: BulkChange) {
-        applier.suspend(
-            aborts: true,
-            step { [self] _ in applyWithIndexes(tables, change) { [self] in applier.resume {} } })
+    private static func canRollBack(_ change: BulkChange, _ tables: [Table]) -> Bool { change.isTransactional && tables.allSatisfy(\.keys.isInnoDB) }
+
+    private func abandonTrial(_ tables: [Table], _ change: BulkChange, attempt: Int = 0) {
+        applier.suspend(aborts: true, step { [self] _ in applyWithIndexes(tables, change, attempt: attempt) { [self] in applier.resume {} } })
     }
 
-    private func applyWithIndexes(_ tables: [Table], _ change: BulkChange, start: @escaping @LoopActor () -> Void) {
-        indexes.create(on: tables) { [self] in
+    private func applyWithIndexes(_ tables: [Table], _ change: BulkChange, attempt: Int = 0, start: @escaping @LoopActor () -> Void) {
+        indexes.create(on: tables) { [self] isBlocked in
+            let triesAgain = isBlocked && attempt < Self.createAttemptsMax
+            if triesAgain, !Self.canRollBack(change, tables) { return applyWithIndexes(tables, change, attempt: attempt + 1, start: start) }
             start()
-            awaitApplied(change.gtid.sequence) { [self] in indexes.dropAll(waitSeconds: 1) { [self] in finish() } }
+            let conclude: @LoopActor () -> Void = { [self] in indexes.dropAll(waitSeconds: 1) { [self] in finish() } }
+            guard triesAgain else { return awaitApplied(change.gtid.sequence, conclude) }
+            awaitApplied(change.gtid.sequence, milliseconds: 1000 << min(attempt, 16)) { [self] in
+                $0 ? conclude() : abandonTrial(tables, change, attempt: attempt + 1)
+            }
         }
     }
 

@@ -59,25 +59,26 @@ import Telemetry
     }
 
     /// Adds those indexes that the database can add at once. They stay until `dropAll` is called.
-    func create(on tables: [Table], _ done: @escaping @LoopActor () -> Void) {
+    func create(on tables: [Table], _ done: @escaping @LoopActor (_ isBlockedByLock: Bool) -> Void) {
         interrupt()
         let all = Array(Set(names + tables.map(\.name)))
         do throws(SystemError) {
             try TextFile.replace(listPath, with: all.map { "\($0.fileText)\n" }.joined())
         } catch {
             context.log.warning("a bulk change is applied without an index, which may take long", ["error": "\(error)"])
-            return done()
+            return done(false)
         }
         let earlier = names
         names = all
         create(tables[...], earlier: earlier, done)
     }
 
-    private func create(_ tables: ArraySlice<Table>, earlier: [TableMap.Name], _ done: @escaping @LoopActor () -> Void) {
-        guard let (name, keys) = tables.first else { return done() }
+    private func create(_ tables: ArraySlice<Table>, earlier: [TableMap.Name], isBlocked: Bool = false, _ done: @escaping @LoopActor (Bool) -> Void) {
+        guard let (name, keys) = tables.first else { return done(isBlocked) }
         let (table, beganMs) = ("\(name.database).\(name.table)", EventLoop.nowMs())
         admin.create(on: name, keys) { [self, generation] result in
             guard self.generation == generation else { return }
+            var isBlocked = isBlocked
             switch result {
             case .success:
                 context.counters.temporaryIndexCount += 1
@@ -86,9 +87,10 @@ import Telemetry
             case .failure(let error):
                 guard !earlier.contains(name) else { break }
                 context.log.warning("a bulk change is applied without an index, which may take long", ["table": table, "error": "\(error)"])
+                if error.number == Self.lockTimeoutErrorNumber { isBlocked = true }
                 if !error.lostConnection { names.removeAll { $0 == name } }
             }
-            create(tables.dropFirst(), earlier: earlier, done)
+            create(tables.dropFirst(), earlier: earlier, isBlocked: isBlocked, done)
         }
     }
 

@@ -95,7 +95,9 @@ package enum ProtocolErrorCode: String, CaseIterable, Sendable {
         case .masterUnreachable: "The slave cannot reach the master to forward the request. Nothing was run."
         case .databaseDown: "The node's MariaDB server does not answer. The node restarts it."
         case .poolExhausted: "No database connection became free in time."
-        case .diagnosticsGone: "The previous statement's warnings, counts or `@@last_gtid` are lost, because its connection was reused."
+        case .diagnosticsGone:
+            "An earlier statement's warnings, counts, `LASTVAL()` or `@@last_gtid` are lost, because its connection was reused or the master "
+                + "has changed."
         case .connectionLost: "The connection to the database or the master broke, and the session state on it is lost."
         case .verifyRunning: "This node is already running a verification. `.status` shows its progress."
         case .verifyFailed: "Nothing could be compared. The message gives the reason."

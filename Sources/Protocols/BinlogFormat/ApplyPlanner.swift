@@ -73,30 +73,33 @@ package struct ApplyPlanner: Sendable {
             return .awaitsApproval(change)
         }
 
-        if mayMerge, first.gtid.sequence > options.mergesAfter, first.gtid.sequence < limit, merger.add(first, events: events) {
+        if mayMerge, !rows.mayBeMixed, first.gtid.sequence > options.mergesAfter, first.gtid.sequence < limit, merger.add(first, events: events) {
             while merger.count < options.mergeCountMax, let last = merger.lastGTID, last.sequence < limit,
                 let (_, next, rows) = try scanTransaction(bytes, at: merger.endOffset, &events),
-                Position(last).isFollowed(by: next.gtid), rows.bulkChanges.isEmpty || !needsRowCounts(of: next.gtid), merger.add(next, events: events)
+                Position(last).isFollowed(by: next.gtid), !rows.mayBeMixed, rows.bulkChanges.isEmpty || !needsRowCounts(of: next.gtid),
+                merger.add(next, events: events)
             {}
         }
         guard merger.count > 1, let last = merger.lastGTID else {
-            beginStep(header, first, send: send)
+            beginStep(header, first, rows, send: send)
             return .forward
         }
         try verifyChecksums(UnsafeRawBufferPointer(rebasing: bytes[..<merger.endOffset]))
-        beginStep(header, first, send: send)
+        beginStep(header, first, rows, send: send)
         merger.forEachEvent(checksum, send)
         lastSent = last
         return .merged(through: last, endOffset: merger.endOffset)
     }
 
-    /// Whether `planLarge` needs the row counts of this transaction.
-    package func needsRowCounts(of gtid: GTID) -> Bool { gtid.sequence > options.approvedSequence }
+    /// Whether `planLarge` needs the changed rows of this transaction.
+    package func needsChangedRows(of gtid: GTID) -> Bool { options.omitsBinlog || needsRowCounts(of: gtid) }
+
+    private func needsRowCounts(of gtid: GTID) -> Bool { gtid.sequence > options.approvedSequence }
 
     /// Plans a transaction that no buffer can hold.
     package mutating func planLarge(_ header: EventHeader, _ first: GTIDEvent, _ rows: ChangedRows, send: (UnsafeRawBufferPointer) -> Void) -> Step {
         if let change = unapprovedChange(first, rows) { return .awaitsApproval(change) }
-        beginStep(header, first, send: send)
+        beginStep(header, first, rows, send: send)
         return .forward
     }
 
@@ -109,7 +112,7 @@ package struct ApplyPlanner: Sendable {
             return meetsIndex ? BulkChange(gtid: first.gtid, isTransactional: false, rowCounts: [:]) : nil
         }
         let counts = rows.bulkChanges
-        return counts.isEmpty ? nil : BulkChange(gtid: first.gtid, isTransactional: first.isTransactional, rowCounts: counts)
+        return counts.isEmpty ? nil : BulkChange(gtid: first.gtid, isTransactional: first.isTransactional && !rows.mayBeMixed, rowCounts: counts)
     }
 
     /// Returns false only if no table map has the table, and no statement can spell its name.
@@ -136,12 +139,12 @@ package struct ApplyPlanner: Sendable {
         return false
     }
 
-    private mutating func beginStep(_ header: EventHeader, _ first: GTIDEvent, send: (UnsafeRawBufferPointer) -> Void) {
+    private mutating func beginStep(_ header: EventHeader, _ first: GTIDEvent, _ rows: ChangedRows, send: (UnsafeRawBufferPointer) -> Void) {
         if first.isDDL || header.timestamp / Self.limitLifetimeSeconds > limitsResetAt {
             (rowLimits, limitsResetAt) = ([:], header.timestamp / Self.limitLifetimeSeconds)
         }
         defer { self.lastSent = first.gtid }
-        let mustLog = !options.omitsBinlog || !first.changesOnlyTransactionalRows
+        let mustLog = !options.omitsBinlog || !first.changesOnlyTransactionalRows || rows.mayBeMixed
         stepsSinceSwitch += 1
         // After a reconnect, the applier may still have logging off.
         let isUncertain = options.omitsBinlog && (isLogging == nil || !mustLog && stepsSinceSwitch > Self.stepsPerSwitch)

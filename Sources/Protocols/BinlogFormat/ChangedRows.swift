@@ -7,6 +7,13 @@ package struct ChangedRows {
     private let limits: [TableMap.Name: Int]
     private var maps: [(id: UInt64, map: TableMap, count: Int)] = []
 
+    private var followsRows: Bool = false
+    /// Whether a rollback may leave some of the changes, even if the GTID event says that the transaction is transactional.
+    ///
+    /// An autocommit statement that changes both kinds of table is logged as two statements in one such transaction, and only the first has
+    /// an annotation. A sequence counts as a non-transactional table.
+    private(set) var mayBeMixed: Bool = false
+
     package init(limits: [TableMap.Name: Int]) { self.limits = limits }
 
     /// The row counts of the tables that have reached their limit.
@@ -15,8 +22,15 @@ package struct ChangedRows {
         return Dictionary(maps.map { ($0.map.name, $0.count) }, uniquingKeysWith: +).filter { $0.value >= limits[$0.key] ?? Self.defaultLimit }
     }
 
+    /// Adds an event of the transaction without counting its rows.
+    package mutating func skip(_ type: EventType) {
+        if type == .tableMap, followsRows { mayBeMixed = true }
+        followsRows = RowEvent.Kind(type) != nil
+    }
+
     /// Adds a complete event of the transaction.
     package mutating func add(_ event: UnsafeRawBufferPointer, _ type: EventType) {
+        skip(type)
         guard type == .tableMap || type == .updateRowsV1 || type == .deleteRowsV1, let id = TableMap.tableID(event) else { return }
         let index = maps.firstIndex { $0.id == id }
         if type == .tableMap {

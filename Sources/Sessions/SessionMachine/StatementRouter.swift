@@ -77,7 +77,8 @@ struct StatementRouter {
 
         let readsDiagnostics = facts.contains(.readsDiagnostics)
         if readsDiagnostics, lastRanOnMaster { return .master }
-        guard isPinnedToMaster || needsMaster(kind) else {
+        // Any query may assign a user variable through a function, so the master's copy must stay the only one that changes.
+        guard isPinnedToMaster || settings.hasUserVariables || needsMaster(kind) else {
             return kind.transactionVerb.map { routeOnSlave($0, statement) } ?? (kind.changesSettings ? routeForSetStatement : .consistentRead)
         }
         guard readsDiagnostics, hasLocalCounts, !statement.form.isPreparation else { return .master }

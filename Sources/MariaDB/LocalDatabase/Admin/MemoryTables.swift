@@ -35,14 +35,17 @@ package import NodeLogging
     private let loop: EventLoop
     private let log: NodeLog
     private let isServingMaster: @LoopActor () -> Bool
+    private let isChangingMaster: @LoopActor () -> Bool
     /// A dedicated connection, because the rewrite may have to wait for a table that a client has locked.
     package let connection: ControlConnection
     private var timer: TimerID?
-    private var isRewriting = false
+    /// A switchover must wait for this, because the old master could not roll the rewrite back.
+    package private(set) var isRewriting: Bool = false
 
-    package init(_ loop: EventLoop, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool) {
+    package init(_ loop: EventLoop, log: NodeLog, isServingMaster: @escaping @LoopActor () -> Bool, isChangingMaster: @escaping @LoopActor () -> Bool)
+    {
         (self.loop, self.log, connection) = (loop, log, ControlConnection(loop))
-        self.isServingMaster = isServingMaster
+        (self.isServingMaster, self.isChangingMaster) = (isServingMaster, isChangingMaster)
     }
 
     /// On a master, replicates the contents of its MEMORY tables to all nodes.
@@ -55,6 +58,7 @@ package import NodeLogging
 
     private func beginRewrite() {
         guard isServingMaster() else { return }
+        guard !isChangingMaster() else { return scheduleRewrite(after: Self.startDelayMs) }
         guard !isRewriting else { return scheduleRewrite(after: Self.retryDelayMs) }
         isRewriting = true
         // After a restart of this database, opening the tables truncates them on all nodes, including the tables that are not rewritten.

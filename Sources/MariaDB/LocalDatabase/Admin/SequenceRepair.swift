@@ -25,6 +25,12 @@ package import NodeLogging
         AND TABLE_SCHEMA NOT IN ('mysql', 'information_schema', 'performance_schema', 'sys') LIMIT 1
         """
 
+    /// An explicit value at the end of an integer type is a sentinel. A sequence that followed it would make every insert fail.
+    private static let magnitudeMaxSQL: String = """
+        FLOOR(0.99 * POW(2, IFNULL(ELT(FIELD(DATA_TYPE, 'tinyint', 'smallint', 'mediumint', 'int'), 8, 16, 24, 32) \
+        - (COLUMN_TYPE NOT LIKE '%unsigned%'), 63)))
+        """
+
     private let control: ControlConnection
     private let log: NodeLog
 
@@ -35,8 +41,8 @@ package import NodeLogging
         query(Self.sequenceExistsSQL) { found in
             guard !found.isEmpty else { return done() }
             let columns = """
-                SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_DEFAULT, NUMERIC_PRECISION FROM information_schema.COLUMNS c \
-                WHERE \(Self.repairableCondition) AND \(Self.columnCondition)
+                SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME, COLUMN_DEFAULT, NUMERIC_PRECISION, \(Self.magnitudeMaxSQL) \
+                FROM information_schema.COLUMNS c WHERE \(Self.repairableCondition) AND \(Self.columnCondition)
                 """
             query(columns) { repair($0[...], done) }
         }
@@ -53,7 +59,8 @@ package import NodeLogging
         {
             guard let state = $0.first, let first = state[1], let end = state[2] else { return next([]) }
             let (function, range) = state[0] == "1" ? ("MIN", "\(end) AND \(first)") : ("MAX", "\(first) AND \(end)")
-            query("SELECT CAST(\(function)(\(value)) AS DECIMAL(20)) FROM \(table) WHERE \(value) BETWEEN \(range)") {
+            let condition = "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(row[5] ?? "0") AND \(row[5] ?? "0")"
+            query("SELECT CAST(\(function)(\(value)) AS DECIMAL(20)) FROM \(table) WHERE \(condition)") {
                 guard let last = $0.first?[0] else { return next([]) }
                 log.notice("a sequence is advanced past the values of a column that draws from it", ["sequence": "\(sequence)", "table": table])
                 query("DO SETVAL(\(sequence), \(last))", next)

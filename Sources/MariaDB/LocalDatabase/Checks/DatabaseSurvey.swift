@@ -34,12 +34,22 @@ package struct DatabaseSurvey: Sendable {
         GROUP BY BINARY TABLE_SCHEMA, BINARY TABLE_NAME, INDEX_NAME, TABLE_SCHEMA, TABLE_NAME HAVING MAX(NULLABLE) = ''
         """,
         """
-        SET STATEMENT sql_mode='' FOR SELECT TABLE_SCHEMA, TABLE_NAME, \(TableColumn.catalogFields.joined(separator: ", ")) \
+        SET STATEMENT sql_mode='' FOR SELECT TABLE_SCHEMA, TABLE_NAME, \(TableColumn.catalogFields(where: userSchemas)) \
         FROM information_schema.COLUMNS WHERE \(userSchemas) AND (DATA_TYPE = 'timestamp' OR IS_GENERATED <> 'NEVER')
         """,
         """
         SET STATEMENT sql_mode='' FOR SELECT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS c \
         WHERE NOT \(SequenceRepair.repairableCondition) AND \(SequenceRepair.columnCondition)
+        """,
+        // A slave prepares for the ON UPDATE rules only, because the deletion of a versioned row is logged as an update.
+        """
+        WITH RECURSIVE links AS (SELECT DISTINCT * FROM information_schema.REFERENTIAL_CONSTRAINTS WHERE DELETE_RULE IN ('CASCADE', 'SET NULL')), \
+        reached (db, name, differs) AS (SELECT TABLE_SCHEMA, TABLE_NAME, 0 FROM information_schema.TABLES WHERE TABLE_TYPE = 'SYSTEM VERSIONED' \
+        UNION SELECT CONSTRAINT_SCHEMA, TABLE_NAME, differs OR UPDATE_RULE <> DELETE_RULE FROM reached \
+        JOIN links ON (UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME) = (db, name)) \
+        SELECT DISTINCT db, name FROM reached JOIN information_schema.STATISTICS s ON (s.TABLE_SCHEMA, s.TABLE_NAME) = (db, name) \
+        WHERE differs AND (INDEX_TYPE = 'HASH' OR (db, name, s.COLUMN_NAME) IN \
+        (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS WHERE \(userSchemas) AND EXTRA LIKE 'VIRTUAL%'))
         """,
     ]
     private static let timeoutMs: Int = 60_000
@@ -63,8 +73,11 @@ package struct DatabaseSurvey: Sendable {
             "the server may not log the sequence values that this default draws, so a new master may repeat them; call NEXTVAL() in a "
             + "BEFORE INSERT trigger instead"
         let sequenceTables = results[4].map { (name($0), "\(Quoting.identifier($0[2] ?? "")): \(unlogged)") }
+        let cascade =
+            "a DELETE that cascades from a system-versioned table into its virtual or long unique index crashes every slave; give the "
+            + "foreign keys in between the same rule ON UPDATE as ON DELETE"
         divergingTables =
-            sequenceTables
+            sequenceTables + results[5].map { (name($0), cascade) }
             + Dictionary(grouping: results[3], by: name).sorted { $0.key < $1.key }.compactMap { table, rows in
                 let hazard = ColumnHazards(rows.map { TableColumn(row: Array($0.dropFirst(2))) }).reasons.first
                 return hazard.map { (table, "\(Quoting.identifier($0.column)): \($0.reason.explanation)") }

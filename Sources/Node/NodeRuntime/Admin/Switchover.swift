@@ -63,7 +63,8 @@ import SessionRuntime
             guard done != nil else { return }
             activeConnectionIDs = found.map(\.connectionID)
             if elapsedMs >= graceMs, found.allSatisfy(\.isReplayable) { holdsReplayable = true }
-            if isOfferDue, activeConnectionIDs.isEmpty, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
+            let isNodeWriting = node.database.memoryTables.isRewriting || node.database.clusterSettings.isBusy
+            if isOfferDue, activeConnectionIDs.isEmpty, !isNodeWriting, node.roles.current.master?.isFullyCaughtUp(target.id) == true {
                 lastOfferMs = elapsedMs
                 node.elections.handOver(to: target.id, waitedMs: elapsedMs, trouble: node.context.probe.healthProblem?.explanation)
             }

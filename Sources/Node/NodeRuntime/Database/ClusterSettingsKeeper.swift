@@ -59,6 +59,9 @@ import StatementGate
         (admin, lastCheck, lastError, blockedAssignments) = (target.map { SettingsAdmin(context.loop, $0) }, nil, nil, [])
     }
 
+    /// Whether a check is running, which may write to the log.
+    var isBusy: Bool { !tasks.isEmpty }
+
     func applyAtStart(_ done: @escaping @LoopActor (DatabaseError?) -> Void) {
         enqueue(else: { done(.closed) }) { admin, finish in
             admin.applyStoredSettings { result in

@@ -21,6 +21,8 @@ import SessionRuntime
     private(set) var version = "-"
     private(set) lazy var memoryTables = MemoryTables(context.loop, log: context.log) { [unowned self] in
         node.roles.isMaster && isServing && !context.isStopping
+    } isChangingMaster: { [unowned self] in
+        node.admin.isChangingMaster
     }
     private(set) lazy var clusterSettings = ClusterSettingsKeeper(context, delegate: self)
     let driftMonitor: DatabaseWatch

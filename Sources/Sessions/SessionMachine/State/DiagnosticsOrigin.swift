@@ -23,6 +23,6 @@ struct DiagnosticsOrigin {
     ///   - hadConditions: whether the last reply was an error or had warnings. If it had none, every connection gives the same answer.
     func isAvailable(_ wanted: EarlierValues, at place: Place, hadConditions: Bool) -> Bool {
         if wanted.readsFoundRows, lastQuery ?? place != place { return false }
-        return lastStatement ?? place == place || !wanted.readsRowCount && (wanted.readsFoundRows || !hadConditions)
+        return lastStatement ?? place == place || !wanted.readsRowCount && (wanted.readsOnlyFoundRows || !hadConditions)
     }
 }

@@ -53,8 +53,8 @@ package struct LocalState {
     /// The value that LAST_INSERT_ID() must have on any connection that the session uses.
     package var lastInsertID: UInt64 = 0
     package var lastGTID: GTID?
-    /// The counts of the last statement, if a query of the node's own has overwritten them in the connection.
-    package var savedCounts: [String: Int64] = [:]
+    /// The `ROW_COUNT()` of the last statement, if a query of the node's own has overwritten it in the connection.
+    package var savedRowCount: Int64?
     package var sequenceValues: SequenceValues = SequenceValues()
     /// The number of times that the session has lost or given up its connection, or the diagnostics in it.
     private(set) var diagnosticsLossCount: Int = 0

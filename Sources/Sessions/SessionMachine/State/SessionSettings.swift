@@ -5,6 +5,9 @@ package struct SessionSetting: Equatable, Sendable {
     package static let readOnly = SessionSetting([VariableAssignments.accessMode], Array("SET SESSION TRANSACTION READ ONLY".utf8))
     package static let readWrite = SessionSetting([VariableAssignments.accessMode], Array("SET SESSION TRANSACTION READ WRITE".utf8))
 
+    /// The `variables` of the setting that assigns all user variables.
+    package static let userVariables: Set<String> = ["@"]
+
     /// The variables that it assigns. It is empty if they are not known.
     package let variables: Set<String>
     package let sql: [UInt8]
@@ -26,6 +29,7 @@ struct SessionSettings: Equatable {
     var statements: [[UInt8]] { statements(after: 0).map(\.sql) }
     var hasRoom: Bool { entries.count < Self.countMax }
     var setsTimestamp: Bool { entries.contains { $0.setting.variables.contains("timestamp") || $0.setting.variables.isEmpty } }
+    var hasUserVariables: Bool { entries.contains { $0.setting.variables == SessionSetting.userVariables } }
     var isReadOnly: Bool { entries.contains { $0.setting == .readOnly } }
 
     /// Whether the client has asked for REPEATABLE READ, as dump programs do before they begin their snapshot.

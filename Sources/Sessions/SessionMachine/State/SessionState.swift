@@ -328,7 +328,7 @@ package struct SessionState {
         local.masterChanged()
         local.clearTransactionIDDoubt()
         brokenTransactionEnded()
-        (local.database, local.lastInsertID, local.savedCounts) = (checkpoint.database, checkpoint.lastInsertID, [:])
+        (local.database, local.lastInsertID, local.savedRowCount) = (checkpoint.database, checkpoint.lastInsertID, nil)
         forwarding.rewind(to: checkpoint.settings)
         (transactionIDs, stateLoss, seenRoleChangeCount) = (TransactionIDs(), nil, node.roleChangeCount)
         (isAutocommitOffPending, isHeldForSwitchover) = (checkpoint.isAutocommitOff, false)
@@ -494,7 +494,7 @@ package struct SessionState {
         if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
         // The warnings went with the master.
         diagnostics.statementRan(at: result.warningCount == 0 ? .local(local.diagnosticsLossCount) : .master(-1), setsFoundRows: false)
-        (lastRanOnMaster, local.savedCounts) = (false, ["row_count": Int64(clamping: result.affectedRows)])
+        (lastRanOnMaster, local.savedRowCount) = (false, Int64(clamping: result.affectedRows))
     }
 
     /// Records the session state, if any, that was lost when a forwarded statement ended with this outcome.

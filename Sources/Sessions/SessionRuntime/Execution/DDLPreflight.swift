@@ -58,10 +58,8 @@ struct DDLPreflight {
     private func checkColumns(_ condition: TablePrecondition, _ changes: [ColumnChange], _ done: @escaping (NondeterminismReason?) -> Void) {
         let schema =
             condition.database.map { SQLText.hexLiteral($0, in: connection.charset) } ?? SQLText.hexLiteral(connection.database ?? [], in: "utf8mb4")
-        let sql = """
-            SELECT \(TableColumn.catalogFields.joined(separator: ", ")) FROM information_schema.COLUMNS \
-            WHERE TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))
-            """
+        let place = "TABLE_SCHEMA=\(schema) AND TABLE_NAME=\(SQLText.hexLiteral(condition.table, in: connection.charset))"
+        let sql = "SELECT \(TableColumn.catalogFields(where: place)) FROM information_schema.COLUMNS WHERE \(place)"
         environment.administratorConnection.query("SET STATEMENT sql_mode='' FOR " + sql) { result in
             guard lease.isActive else { return }
             guard let columns = (try? result.get())?.rows.map({ TableColumn(row: $0) }) else { return done(condition.failureReason) }

@@ -162,7 +162,11 @@ final class LocalExecutor: StatementExecutor {
         connection.releaseUnusedConnection()
         // As in MariaDB, a session whose current database was dropped has no current database.
         if error.number == Self.unknownDatabaseErrorNumber { scope.localState.database = nil }
-        if error.lostConnection { statement.refuseOrWait(error.replyBeforeStatement, environment) } else { statement.refuse(error.replyBeforeStatement) }
+        if error.lostConnection {
+            statement.refuseOrWait(error.replyBeforeStatement, environment)
+        } else {
+            statement.refuse(error.replyBeforeStatement)
+        }
         return false
     }
 

@@ -24,7 +24,7 @@ struct SessionSubstitution {
 
     func apply(to statement: Statement, done: @escaping (Statement) -> Void) {
         var functions = SessionFunctions()
-        functions.counts = scope.localState.savedCounts
+        functions.counts["row_count"] = scope.localState.savedRowCount
         let facts = statement.classification.sessionFacts
         // Clients of the text protocol have `.sessions` and `.kill`, and see the database's own IDs.
         guard scope.state.isDriverClient, let id = scope.clientSessionID else { return done(substituting(functions, in: statement)) }

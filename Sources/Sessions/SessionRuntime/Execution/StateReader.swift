@@ -6,9 +6,10 @@ import StatementGate
 
 /// Reads the values that a statement has left in its connection, so that the session can take them to another connection.
 ///
-/// Its queries use no table, so they leave the statement's warnings in place. They overwrite its counts, which are saved first.
+/// Its queries use no table, so they leave the statement's warnings in place. They use VALUES instead of SELECT, which leaves
+/// `FOUND_ROWS()` in place too. They overwrite `ROW_COUNT()`, which is saved first.
 struct StateReader {
-    private static let counts = ["ROW_COUNT()", "FOUND_ROWS()", "LAST_INSERT_ID()"]
+    private static let counts = ["ROW_COUNT()", "LAST_INSERT_ID()"]
     /// The first columns of a row for `saveCounts`.
     static let countColumns: String = counts.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")
 
@@ -50,7 +51,7 @@ struct StateReader {
 
         // The plain column has the variable's type. The binary one has its value, whatever `character_set_results` is.
         let variables = names.map { "@@SESSION.\(serverName($0))" }.flatMap { [$0, "CAST(\($0) AS BINARY)"] }
-        lease.query("SELECT \(([Self.countColumns] + variables).joined(separator: ", ")) LIMIT 1") { result in
+        lease.query("VALUES (\(([Self.countColumns] + variables).joined(separator: ", "))) LIMIT 1") { result in
             if case .success(let found) = result, let row = found.rows.first {
                 saveCounts(row)
                 scope.state.record(settings(names, found))
@@ -78,10 +79,8 @@ struct StateReader {
     }
 
     func saveCounts(_ row: [String?]) {
-        scope.localState.savedCounts.merge(["row_count": row[0].flatMap { Int64($0) } ?? 0, "found_rows": row[1].flatMap { Int64($0) } ?? 0]) {
-            saved, _ in saved
-        }
-        guard let id = row[2].flatMap({ UInt64($0) }) else { return }
+        if scope.localState.savedRowCount == nil { scope.localState.savedRowCount = row[0].flatMap { Int64($0) } ?? 0 }
+        guard let id = row[1].flatMap({ UInt64($0) }) else { return }
         // A connection that has not been given the session's value yet has another.
         if lease.connection.insertIDOwner == scope.identity.clientNumber { (scope.localState.lastInsertID, lease.connection.insertID) = (id, id) }
     }

@@ -171,7 +171,7 @@ struct StatementRunner {
         }
         lease.mayCommit = statement.classification.mayCommit
         lease.variablesBefore = connection.sessionVariables
-        let rowCount = scope.localState.savedCounts.isEmpty ? nil : takeSavedRowCount(before: statement.statement)
+        let rowCount = statement.statement.form.executesStatement ? scope.localState.savedRowCount.take() : nil
         if !facts.contains(.readsDiagnostics) || rowCount != nil { restoreInsertID(on: connection) }
         if let rowCount, !RowCountRestorer.restore(rowCount, before: statement.statement, on: connection, mode: connections.lexicalMode) {
             return refuse(statement, .diagnosticsGone)
@@ -190,13 +190,6 @@ struct StatementRunner {
         lease.replyStream = stream
         if lease.mayCommit, environment.commitsWaitForQuorum { connections.enforceCommitTimeout(of: statement, lease) }
         connection.execute(statement.statement.sql, as: statement.statement.form, stream)
-    }
-
-    /// Forgets the saved counts that the statement replaces.
-    private func takeSavedRowCount(before statement: Statement) -> Int64? {
-        guard statement.form.executesStatement else { return nil }
-        if statement.setsFoundRows { scope.localState.savedCounts["found_rows"] = nil }
-        return scope.localState.savedCounts.removeValue(forKey: "row_count")
     }
 
     /// Fixes the values that a replay of the statement needs. Returns the SQL that undoes this, if any.
@@ -248,7 +241,7 @@ struct StatementRunner {
         if let sql = statement.unpinSQL, lease.connection.isOpen { lease.connection.query(sql) { _ in } }
         if statement.unpinSQL != nil || statement.transactionIDPlan?.id.isAutomatic == true {
             // The node's own query has overwritten the count.
-            scope.localState.savedCounts["row_count"] =
+            scope.localState.savedRowCount =
                 (try? end.get()).flatMap { stream.hasSentToClient ? nil : Int64(clamping: $0.affectedRows) } ?? -1
         }
         if case .success = end, statement.classification.sessionFacts.contains(.setsCharset),

@@ -109,7 +109,7 @@ struct FailoverChecks {
             Array(", LASTVAL(".utf8) + (sequence.database.map { SQLText.quoted(name: $0) + ".".utf8 } ?? []) + SQLText.quoted(name: sequence.name)
                 + ")".utf8
         }
-        lease.query(Array("SELECT \(StateReader.countColumns)".utf8) + values.joined() + " LIMIT 1".utf8) { result in
+        lease.query(Array("VALUES (\(StateReader.countColumns)".utf8) + values.joined() + ") LIMIT 1".utf8) { result in
             switch result {
             case .failure(let error): done(error.replyBeforeStatement)
             case .success(let found):

@@ -72,7 +72,7 @@ final class ObjectCatalog {
     private static func pattern(_ hazard: Hazard) -> String? {
         switch hazard {
         case .nonTransactionalTable, .storedFunction: nil
-        case .sequenceValue: "lastval|currval|previous[[:space:]]+value"
+        case .sequenceValue: "(?<![[:alpha:]_$])(lastval|currval|previous[[:space:]]+value)(?![[:alnum:]_$])"
         case .connectionState: "temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role"
         }
     }

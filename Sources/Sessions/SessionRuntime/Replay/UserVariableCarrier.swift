@@ -32,7 +32,8 @@ final class UserVariableCarrier {
             read(from: connection, while: isCurrent) { [self] assignments in
                 finish(attempt)
                 guard let assignments else { return }
-                scope.state.userVariablesCopied(assignments.isEmpty ? nil : SessionSetting(["@"], Array("SET \(assignments)".utf8)))
+                scope.state.userVariablesCopied(
+                    assignments.isEmpty ? nil : SessionSetting(SessionSetting.userVariables, Array("SET \(assignments)".utf8)))
                 onSuccess()
             }
         }

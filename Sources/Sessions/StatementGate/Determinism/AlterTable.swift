@@ -45,6 +45,9 @@ struct AlterTable {
 
     private mutating func analyzeAdd(_ tokens: TokenBuffer, _ rest: Range<Int>) {
         var start = rest.lowerBound
+        if ["primary", "unique", "constraint", "index", "key", "foreign"].contains(tokens.word(start)) {
+            columnChanges += TableColumn.keyColumns(tokens, rest).map(ColumnChange.index)
+        }
         switch tokens.word(start) {
         case "system" where tokens.word(start + 1) == "versioning": addsVersioning = true
         case "primary", "unique": addsUniqueKey = true

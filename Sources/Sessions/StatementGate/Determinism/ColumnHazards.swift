@@ -1,6 +1,6 @@
 /// Finds the columns that MariaDB itself replicates wrongly.
 ///
-/// A slave computes stored columns again in its own time zone, and a row event does not say which one the client had. The server refuses the
+/// A slave computes stored and indexed columns again in its own time zone, and a row event does not say which one the client had. The server refuses the
 /// functions that depend on the session, but not the conversion of a TIMESTAMP.
 package struct ColumnHazards {
     /// The reason for each such column, by its lowercase name.
@@ -15,7 +15,9 @@ package struct ColumnHazards {
         }
         for column in columns {
             if column.generation == .rowStart, !column.isTimestamp { reasons.append((column.name, .transactionVersioning)) }
-            if column.isStoredExpression, dependent.contains(column.name) { reasons.append((column.name, .timeZoneInStoredColumn)) }
+            if column.isStoredExpression || column.isIndexed, dependent.contains(column.name) {
+                reasons.append((column.name, .timeZoneInStoredColumn))
+            }
         }
     }
 
@@ -24,7 +26,8 @@ package struct ColumnHazards {
         var (columns, known) = (existing, Set(ColumnHazards(existing).reasons.map(\.column)))
         for change in changes {
             switch change {
-            case .define(let column, let replaced):
+            case .define(var column, let replaced):
+                if existing.contains(where: { $0.name == replaced && $0.isIndexed }) { column.isIndexed = true }
                 if let replaced, known.contains(replaced) { known.insert(column.name) }
                 // An expression that uses the old name follows the column, so that name gets the new type.
                 if let replaced, replaced != column.name, column.isTimestamp { columns.append(TableColumn(timestampNamed: replaced)) }
@@ -35,15 +38,17 @@ package struct ColumnHazards {
                 column.name = new
                 columns.append(column)
                 if known.contains(old) { known.insert(new) }
+            case .index: continue
             }
         }
+        for index in columns.indices where changes.contains(.index(columns[index].name)) { columns[index].isIndexed = true }
         return ColumnHazards(columns).reasons.first { !known.contains($0.column) }?.reason
     }
 
     private static func dependsOnTimeZone(_ column: TableColumn, _ timestamps: Set<String>, _ dependent: Set<String>) -> Bool {
         guard case .expression(let pieces, _) = column.generation else { return false }
         let at: (Int) -> String = { pieces.indices.contains($0) ? pieces[$0] : "" }
-        let names = pieces.indices.filter { at($0 + 1) != "(" && at($0 - 1) != "as" }
+        let names = pieces.indices.filter { at($0 + 1) != "(" && at($0 - 1) != "as" && !(at($0 - 2) == "interval" && at($0 - 1) == "'") }
         if names.contains(where: { dependent.contains(pieces[$0]) }) { return true }
         // Any value but another TIMESTAMP is converted to become one.
         if column.isTimestamp { return !pieces.allSatisfy { timestamps.contains($0) || ["(", ")", ",", "coalesce", "ifnull", "null"].contains($0) } }

@@ -53,10 +53,11 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
             "the server logs changes to a table that is versioned by transaction ID as statements, and each node has its own IDs; declare "
                 + "ROW START and ROW END as TIMESTAMP(6)"
         case .timeZoneInStoredColumn:
-            "slaves compute a stored column again in their own time zone, and this expression converts a TIMESTAMP; make the column "
-                + "VIRTUAL, derive it from a DATETIME or from UNIX_TIMESTAMP(column), or fill it with a trigger"
+            "slaves compute a stored or indexed column again in their own time zone, and this expression converts a TIMESTAMP; make the column "
+                + "VIRTUAL without an index, derive it from a DATETIME or from UNIX_TIMESTAMP(column), or fill it with a trigger"
         case .uncheckedStoredColumn:
-            "the node must compare a new stored column with the table's other columns, and cannot do so here; send the ALTER TABLE alone"
+            "the node must compare a new stored column with the table's other columns, and cannot do so here; send an ALTER TABLE alone, "
+                + "and declare the columns that the expression uses in a CREATE TABLE … SELECT"
         case .renamedTemporaryTable:
             "other nodes would try to rename a table that exists only in this session; use ALTER TABLE … RENAME for a temporary table"
         case .localStatistics: "the statement would collect statistics on this node only; omit LOCAL or NO_WRITE_TO_BINLOG"
@@ -87,7 +88,7 @@ package enum NondeterminismReason: Hashable, Sendable, CaseIterable {
         case .spatialWithoutUniqueKey: "a `SPATIAL` key in an InnoDB table without a `PRIMARY` or `UNIQUE` key"
         case .versionedCascade: "`WITH SYSTEM VERSIONING` together with `FOREIGN KEY … ON DELETE CASCADE`, `SET NULL`, …"
         case .transactionVersioning: "`BIGINT UNSIGNED AS ROW START`"
-        case .timeZoneInStoredColumn: "`… AS (DATE(ts)) STORED` of a `TIMESTAMP`, or `… AS (UNIX_TIMESTAMP(dt)) STORED` of a `DATETIME`"
+        case .timeZoneInStoredColumn: "`… AS (DATE(ts))`, stored or indexed, of a `TIMESTAMP`, or `… AS (UNIX_TIMESTAMP(dt)) STORED` of a `DATETIME`"
         case .uncheckedStoredColumn: "`ALTER TABLE … AS (…) STORED` in a stored program, or among other statements"
         case .renamedTemporaryTable: "`RENAME TABLE` of a temporary table"
         case .localStatistics: "`ANALYZE LOCAL TABLE … PERSISTENT FOR …`"

@@ -102,7 +102,7 @@ extension StatementParser {
         if query != nil, tokens.hasTopLevelWord(["ignore"], in: options) { record(.createIgnoreSelect) }
         analyzeTableOptions(tokens, engines)
         if elements.contains(where: { tokens.hasNondeterministicExpression(in: $0) }) { record(.nondeterministicColumn) }
-        analyzeColumns(elements.compactMap { TableColumn(tokens, $0) }, tokens, query: query.map { $0..<rest.upperBound })
+        analyzeColumns(elements, tokens, query: query.map { $0..<rest.upperBound })
         if tokens.isSystemVersioned, tokens.hasCascade { record(.versionedCascade) }
         let isSpatial = elements.contains { tokens.word($0.lowerBound) == "spatial" }
         if isSpatial, engines.allSatisfy({ $0 == "innodb" }), !elements.contains(where: { hasUniqueKey(tokens, $0) }) {
@@ -110,15 +110,18 @@ extension StatementParser {
         }
     }
 
-    private mutating func analyzeColumns(_ declared: [TableColumn], _ tokens: TokenBuffer, query: Range<Int>?) {
-        var columns = declared
+    private mutating func analyzeColumns(_ elements: [Range<Int>], _ tokens: TokenBuffer, query: Range<Int>?) {
+        let indexed = Set(elements.filter { TableColumn(tokens, $0) == nil }.flatMap { TableColumn.keyColumns(tokens, $0) })
+        var columns = elements.compactMap { TableColumn(tokens, $0) }
+        for index in columns.indices where indexed.contains(columns[index].name) { columns[index].isIndexed = true }
+        if let reason = ColumnHazards(columns).reasons.first?.reason { return record(reason) }
         if let query {
             // Any column that the query supplies may be a TIMESTAMP.
-            let (known, hasStar) = (Set(declared.map(\.name)), query.contains { tokens.isCharacter($0, "*") })
+            let (known, hasStar) = (Set(columns.map(\.name)), query.contains { tokens.isCharacter($0, "*") })
             let candidates = Set((hasStar ? tokens.indices : query).map { tokens.name($0).lowercased() })
             columns += candidates.subtracting(known).subtracting(Self.expressionWords).map { TableColumn(timestampNamed: $0) }
         }
-        if let reason = ColumnHazards(columns).reasons.first?.reason { record(reason) }
+        if !ColumnHazards(columns).reasons.isEmpty { record(.uncheckedStoredColumn) }
     }
 
     private static let expressionWords: Set<String> = [
@@ -163,7 +166,10 @@ extension StatementParser {
     /// Analyzes CREATE … INDEX … ON table.
     private mutating func analyzeCreateIndex(_ tokens: TokenBuffer, isSpatial: Bool) {
         recordDDLKinds(.alter)
-        guard isSpatial, let on = tokens.indices.first(where: { tokens.word($0) == "on" }), let table = tokens.tableName(at: on + 1) else { return }
+        guard let on = tokens.indices.first(where: { tokens.word($0) == "on" }), let table = tokens.tableName(at: on + 1) else { return }
+        guard isSpatial else {
+            return analyzeColumnChanges(TableColumn.keyColumns(tokens, table.next..<tokens.elements.count).map(ColumnChange.index), table)
+        }
         addTablePrecondition(table, .hasUniqueKey(besides: []), else: .spatialWithoutUniqueKey)
     }
 
@@ -232,9 +238,12 @@ extension StatementParser {
 
     private mutating func analyzeColumnChanges(_ changes: [ColumnChange], _ table: (database: [UInt8]?, table: [UInt8], next: Int)) {
         let mayAddHazard = changes.contains { change in
-            guard case .define(let column, let replaced) = change else { return false }
+            switch change {
             // An existing expression may use a column whose type changes.
-            return column.generation != .none || replaced != nil
+            case .define(let column, let replaced): column.generation != .none || replaced != nil
+            case .index: true
+            case .rename: false
+            }
         }
         guard mayAddHazard else { return }
         let addsTransactionIDs = changes.contains {

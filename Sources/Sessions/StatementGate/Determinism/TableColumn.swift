@@ -6,14 +6,22 @@ package struct TableColumn: Hashable, Sendable {
         case expression([String], isStored: Bool)
     }
 
-    /// The fields of `information_schema.COLUMNS` that `init(row:)` reads. The query must run with an empty `sql_mode`.
-    package static let catalogFields: [String] = ["COLUMN_NAME", "DATA_TYPE", "GENERATION_EXPRESSION", "EXTRA"]
+    /// The fields that `init(row:)` reads from the rows of `information_schema.COLUMNS` that meet a condition on the table. The query must
+    /// run with an empty `sql_mode`.
+    package static func catalogFields(where condition: String) -> String {
+        """
+        COLUMN_NAME, DATA_TYPE, GENERATION_EXPRESSION, EXTRA, IS_GENERATED <> 'NEVER' AND (TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME) IN \
+        (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE \(condition))
+        """
+    }
+
     private static let constraintWords: Set<String> = ["primary", "key", "index", "unique", "fulltext", "spatial", "constraint", "foreign", "check"]
 
     /// The lowercase name.
     var name: String
     let isTimestamp: Bool
     let generation: Generation
+    var isIndexed: Bool = false
 
     var isStoredExpression: Bool { if case .expression(_, let isStored) = generation { isStored } else { false } }
 
@@ -21,6 +29,7 @@ package struct TableColumn: Hashable, Sendable {
 
     package init(row: [String?]) {
         (name, isTimestamp) = ((row[0] ?? "").lowercased(), row[1] == "timestamp")
+        isIndexed = row[4] == "1"
         if row[2] == "ROW START" {
             generation = .rowStart
         } else if let text = row[2], text != "ROW END", let tokens = TokenBuffer(Array(text.utf8), mode: .standard) {
@@ -47,8 +56,16 @@ package struct TableColumn: Hashable, Sendable {
             return
         }
         let end = tokens.indexAfterParentheses(index + 1, in: element)
+        isIndexed = tokens.hasTopLevelWord(["unique", "key"], in: end..<element.upperBound)
         let isStored = tokens.hasTopLevelWord(["stored", "persistent"], in: end..<element.upperBound)
         generation = .expression(Self.pieces(tokens, index + 2..<max(index + 2, end - 1)), isStored: isStored)
+    }
+
+    /// Returns the lowercase columns of an element that defines a key, or of the rest of a CREATE INDEX.
+    static func keyColumns(_ tokens: TokenBuffer, _ element: Range<Int>) -> [String] {
+        guard let open = element.first(where: { tokens.isCharacter($0, "(") }), tokens.word(open - 1) != "check" else { return [] }
+        let parts = tokens.splitAtCommas(in: open + 1..<max(open + 1, tokens.indexAfterParentheses(open, in: element) - 1))
+        return parts.map { tokens.name($0.lowerBound).lowercased() }
     }
 
     private static func pieces(_ tokens: TokenBuffer, _ range: Range<Int>) -> [String] {
@@ -64,4 +81,6 @@ package enum ColumnChange: Hashable, Sendable {
     /// The column is new, or replaces the one with that name.
     case define(TableColumn, replacing: String?)
     case rename(String, to: String)
+    /// A new key includes the column.
+    case index(String)
 }

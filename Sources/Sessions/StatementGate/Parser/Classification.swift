@@ -63,6 +63,8 @@ package struct Classification: Sendable, Equatable {
 
     /// The location of dynamic SQL whose text is not a literal. Nil in stored programs, compound statements and multi-statement texts.
     package internal(set) var dynamicText: DynamicText?
+    /// The earlier values that the text of dynamic SQL reads, if it is known and reads any.
+    var dynamicReads: EarlierValues?
 
     package struct DynamicText: Sendable, Hashable {
         /// The offset of the statement, after the FOR of any SET STATEMENT.

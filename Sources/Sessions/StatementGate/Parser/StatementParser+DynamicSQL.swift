@@ -14,6 +14,7 @@ extension StatementParser {
         if isInBody, let earlier = preparedInText.statement(named: name) ?? preparedInSession.statement(named: name) {
             statement.classes.formUnion(earlier.classes)
             statement.sessionFacts.formUnion(earlier.sessionFacts)
+            statement.dynamicReads = nil
         }
         try record(.init(name: name, statement: statement))
     }
@@ -60,6 +61,7 @@ extension StatementParser {
     private mutating func mergeClassification(_ inner: Classification) {
         result.classes.formUnion(inner.classes)
         result.sessionFacts.formUnion(inner.sessionFacts)
+        result.dynamicReads = inner.dynamicReads
         mergeDeterminism(inner.determinism)
         result.assignments.addIndirect(inner.assignments)
         // A routine may have prepared another text under the name, so this must not remove a setting.
@@ -91,7 +93,10 @@ extension StatementParser {
             if let dynamicSQLMode, !isForeign || binary != nil || dynamicSQLMode.charset == .utf8 {
                 ahead.dynamicLiteralsSeen = dynamicLiteralsSeen
                 self = ahead
-                return try parseStatement(in: text, dynamicSQLMode)
+                var statement = try parseStatement(in: text, dynamicSQLMode)
+                let isReading = !statement.sessionFacts.isDisjoint(with: [.readsLastSequenceValue, .readsDiagnostics])
+                statement.dynamicReads = isReading ? EarlierValues(text, statement, mode: dynamicSQLMode) : nil
+                return statement
             }
         }
         let end = try endOfExpression()

@@ -1,20 +1,25 @@
 /// The values of earlier statements that a text reads. They exist only in the database connection that ran those statements.
-package struct EarlierValues: Equatable {
-    package struct Sequence: Hashable {
+package struct EarlierValues: Equatable, Sendable {
+    package struct Sequence: Hashable, Sendable {
         package let database: [UInt8]?
         package let name: [UInt8]
     }
 
     package private(set) var readsRowCount: Bool = false
     package private(set) var readsFoundRows: Bool = false
+    /// Whether the text calls `FOUND_ROWS()`, and reads no count of conditions.
+    package private(set) var readsOnlyFoundRows: Bool = false
     /// The sequences whose last value the text reads without having advanced them. It is nil if the text does not name them.
     package private(set) var sequences: [Sequence]? = []
 
     package init(_ sql: [UInt8], _ kind: Classification, mode: LexicalMode) {
         guard !kind.sessionFacts.contains(.preparesStatement) || kind.statementCount > 1 else { return }
-        guard let tokens = TokenBuffer(sql, mode: mode), !kind.sessionFacts.contains(.executesPrepared),
-            !tokens.hasWords("execute", "immediate", at: 0)
-        else {
+        let tokens = TokenBuffer(sql, mode: mode)
+        if let known = kind.dynamicReads, kind.statementCount == 1, let tokens, Self.isExecuteWithPlainArguments(tokens) {
+            self = known
+            return
+        }
+        guard let tokens, !kind.sessionFacts.contains(.executesPrepared), !tokens.hasWords("execute", "immediate", at: 0) else {
             (readsRowCount, readsFoundRows) = (kind.sessionFacts.contains(.readsDiagnostics), kind.sessionFacts.contains(.readsDiagnostics))
             if kind.sessionFacts.contains(.readsLastSequenceValue) { sequences = nil }
             return
@@ -23,12 +28,23 @@ package struct EarlierValues: Equatable {
         let isTable = (0..<5).contains { tokens.word($0) == "table" } && tokens.indices.contains { tokens.word($0) == "select" }
         guard !kind.classes.contains(.tableDefinition) || isTable else { return }
         readsRowCount = tokens.firstStatement.contains { tokens.word($0) == "row_count" }
-        readsFoundRows = tokens.firstStatement.contains { tokens.isCall($0, of: "found_rows") }
+        // A later statement of the text reads the same value, unless a query precedes it.
+        let call = tokens.indices.first { tokens.isCall($0, of: "found_rows") }
+        let start = call.map { call in tokens.indices.last { $0 < call && tokens.isCharacter($0, ";") } ?? 0 }
+        readsFoundRows = start.map { !(0..<$0).contains { ["select", "show", "call", "execute"].contains(tokens.word($0)) } } ?? false
+        readsOnlyFoundRows = call != nil && !tokens.indices.contains { ["warning_count", "error_count"].contains(tokens.name($0)) }
         var known = Set<Sequence>()
         for index in tokens.indices {
             guard let (sequence, isAdvanced) = Self.sequenceUse(at: index, tokens), known.insert(sequence).inserted, !isAdvanced else { continue }
             sequences?.append(sequence)
         }
+    }
+
+    private static func isExecuteWithPlainArguments(_ tokens: TokenBuffer) -> Bool {
+        tokens.word(0) == "execute"
+            && tokens.indices.allSatisfy {
+                sequenceUse(at: $0, tokens) == nil && !["row_count", "found_rows", "warning_count", "error_count"].contains(tokens.name($0))
+            }
     }
 
     private static func sequenceUse(at index: Int, _ tokens: TokenBuffer) -> (Sequence, isAdvanced: Bool)? {

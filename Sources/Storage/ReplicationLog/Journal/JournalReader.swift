@@ -266,7 +266,7 @@ package final class JournalReader: @unchecked Sendable {
         do throws(BinlogError) { step = try result.get() } catch { throw .damaged(fileName, error) }
         guard step == .incomplete, start == 0, mayWait else { return step }
         var rows = ChangedRows(limits: planner.rowLimits)
-        if planner.needsRowCounts(of: first.gtid) { try countRows(&rows, from: offset + header.eventBytes, upTo: end) }
+        if planner.needsChangedRows(of: first.gtid) { try countRows(&rows, from: offset + header.eventBytes, upTo: end) }
         return planner.planLarge(header, first, rows) { appendEvent($0, &out) }
     }
 
@@ -282,7 +282,10 @@ package final class JournalReader: @unchecked Sendable {
                 var at = 0
                 while let header = EventHeader(UnsafeRawBufferPointer(rebasing: bytes[at...])) {
                     guard header.type != .gtid, header.eventBytes >= EventHeader.byteCount else { return nil }
-                    guard header.eventBytes <= bytes.count - at else { return offset + (at == 0 ? header.eventBytes : at) }
+                    guard header.eventBytes <= bytes.count - at else {
+                        if at == 0 { rows.skip(header.type) }
+                        return offset + (at == 0 ? header.eventBytes : at)
+                    }
                     rows.add(UnsafeRawBufferPointer(rebasing: bytes[at..<(at + header.eventBytes)]), header.type)
                     at += header.eventBytes
                 }
