@@ -19,7 +19,7 @@ from .contents import differences, read_contents
 from .schema import Profile, SchemaGenerator
 from .testbed import Testbed, connect, database_socket, plain_server, roll_back_prepared, testbed
 from .trial import Script, Trial
-from .workload import WorkloadGenerator
+from .workload import Channel, WorkloadGenerator
 
 SCRIPTS, STEPS_MIN = 10, 6
 RACING_SHARE = 0.2
@@ -48,7 +48,9 @@ class Change:
         for number, script in enumerate(scripts):
             for pause in range(1, len(script.steps)):
                 node = routes[(seed + len(self.trials)) % len(routes)]
-                self.trials.append(Trial(script, pause, node, f"{kind}_{number}_{pause}", dice.random() < RACING_SHARE))
+                # A switchover delays another session's write, and may wait for this session's transaction, which waits for that write.
+                is_circular = kind == "switchover" and script.steps[pause].channel is Channel.OTHER
+                self.trials.append(Trial(script, pause + is_circular, node, f"{kind}_{number}_{pause}", dice.random() < RACING_SHARE))
 
     def learn_from(self, kill: "Change") -> None:
         """A switchover waits for a transaction that cannot be replayed. Each one that did not survive the kill therefore continues meanwhile."""
@@ -74,6 +76,8 @@ class Change:
                 for trial in self.trials:
                     trial.is_racing |= trial.pauses_in_transaction and not trial.script.is_plain
                 resume([trial for trial in self.trials if trial.is_racing])
+            if change.exception():
+                raise CheckError(f"{change.exception()}\n{self.open_transactions()}")
             master = change.result()
             resume(self.trials)
             for future in running.values():
@@ -83,6 +87,11 @@ class Change:
         if not self.old_master.is_running:
             self.bed.revive(self.old_master)
         self.bed.catch_up()
+
+    def open_transactions(self) -> str:
+        sql = "SELECT ID, DB, trx_state, INFO FROM information_schema.INNODB_TRX JOIN information_schema.PROCESSLIST ON ID = trx_mysql_thread_id"
+        with Client(database_socket(self.old_master)) as client:
+            return "\n".join(f"  open: {row}" for row in client.rows(sql))
 
     def change_master(self) -> Node:
         if self.kind == "switchover":
