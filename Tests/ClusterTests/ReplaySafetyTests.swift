@@ -145,6 +145,14 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a COMMIT succeeds after a failed statement that began no transaction`() throws {
+            try Cluster.runWithSchema([]) { cluster in
+                let driver = try session(cluster.slave(1), "SET autocommit = 0")
+                try driver.refused(1146, "SELECT * FROM missing")
+                try driver.run("COMMIT")
+            }
+        }
+
         @Test func `new sessions set their variables and read through switchovers`() throws {
             try Cluster.runWithSchema([counters("t")]) { cluster in
                 let isOver = Atomic(false)

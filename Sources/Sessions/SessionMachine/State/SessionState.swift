@@ -441,7 +441,7 @@ package struct SessionState {
         } else if isDriverClient, !isPreparation, kind.transactionVerb == .commit(chain: false), kind.statementCount == 1 {
             // A driver cannot ask for the outcome of a lost COMMIT, so the node gives the transaction an ID and looks up the outcome itself.
             execution.commitID = transactionIDs.openOnMasterID
-            if transactionIDs.openOnMasterID == nil, !forwarding.session.transactionWrites.isEmpty {
+            if transactionIDs.openOnMasterID == nil, forwarding.session.pins.contains(.transaction), !forwarding.session.transactionWrites.isEmpty {
                 execution.precedingSteps = [.commitID(.makeAutomatic(unixTimeMs: context.unixTimeMs))]
             }
         } else if isDriverClient, context.node.replaysAutocommitWrites, statement.isSimpleWrite, !forwarding.session.isPinnedToMaster {

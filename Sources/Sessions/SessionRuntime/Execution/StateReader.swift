@@ -49,8 +49,9 @@ struct StateReader {
         }
         guard !names.isEmpty || readsInsertID else { return done() }
 
-        // The plain column has the variable's type. The binary one has its value, whatever `character_set_results` is.
-        let variables = names.map { "@@SESSION.\(serverName($0))" }.flatMap { [$0, "CAST(\($0) AS BINARY)"] }
+        // The plain column has the variable's type. The binary one has its value, whatever `character_set_results` is. VALUES cuts a value
+        // to the length of its type, which for ON and OFF is 1, so the type is widened.
+        let variables = names.map { "@@SESSION.\(serverName($0))" }.flatMap { [$0, "COALESCE(CAST(\($0) AS BINARY), CAST(NULL AS BINARY(100000)))"] }
         lease.query("VALUES (\(([Self.countColumns] + variables).joined(separator: ", "))) LIMIT 1") { result in
             if case .success(let found) = result, let row = found.rows.first {
                 saveCounts(row)
