@@ -95,14 +95,15 @@ extension WholeClusters {
                 "CREATE SEQUENCE up NOCACHE", "CREATE SEQUENCE down INCREMENT -2 CACHE 2",
                 "CREATE TABLE t (id BIGINT PRIMARY KEY DEFAULT NEXTVAL(up), other INT DEFAULT NEXTVAL(down), v INT)",
                 "CREATE TABLE child (p BIGINT, FOREIGN KEY (p) REFERENCES t (id))", "INSERT INTO t (v) SELECT seq FROM seq_1_to_8",
-                "INSERT INTO t VALUES (9223372036854775807, -2147483648, 0)",
+                "INSERT INTO t VALUES (9223372036854775807, -2147483648, 0)", "INSERT INTO t (v) VALUES (0)",
+                "INSERT INTO t VALUES (-1, NULL, NEXTVAL(down))",
             ]
             try Cluster.runWithSchema(schema) { cluster in
-                for count in [10, 11] {
-                    if count == 10 { try cluster.replaceMaster() } else { try cluster.switchOver(to: cluster.master) }
+                for count in [12, 13] {
+                    if count == 12 { try cluster.replaceMaster() } else { try cluster.switchOver(to: cluster.master) }
                     let driver = try Driver(cluster.waitForLeader(), database: "d")
                     try driver.run("INSERT INTO t (v) VALUES (0)")
-                    #expect(try driver.run("SELECT COUNT(DISTINCT other) FROM t") == ["\(count)"])
+                    #expect(try driver.run("SELECT COUNT(DISTINCT IFNULL(other, v)) FROM t") == ["\(count)"])
                 }
             }
         }

@@ -55,12 +55,17 @@ package import NodeLogging
         let sequence = (row[3] ?? "").dropFirst("nextval(".count).dropLast()
         let next: @LoopActor (Rows) -> Void = { _ in repair(columns.dropFirst(), done) }
         // A sequence that cycles repeats its values by design.
-        query("SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value) FROM \(sequence) WHERE NOT cycle_option")
-        {
-            guard let state = $0.first, let first = state[1], let end = state[2] else { return next([]) }
-            let (function, range) = state[0] == "1" ? ("MIN", "\(end) AND \(first)") : ("MAX", "\(first) AND \(end)")
+        let stateSQL = """
+            SELECT increment < 0, next_not_cached_value, IF(increment < 0, minimum_value, maximum_value), \
+            CAST(GREATEST(cache_size, 1) - 1 AS DECIMAL(20)) * IF(increment = 0, @@auto_increment_increment, increment) \
+            FROM \(sequence) WHERE NOT cycle_option
+            """
+        query(stateSQL) {
+            guard let state = $0.first, let first = state[1], let end = state[2], let cached = state[3] else { return next([]) }
+            let (function, limit, range) = state[0] == "1" ? ("MIN", "GREATEST", "\(end) AND \(first)") : ("MAX", "LEAST", "\(first) AND \(end)")
             let condition = "\(value) BETWEEN \(range) AND \(value) BETWEEN -\(row[5] ?? "0") AND \(row[5] ?? "0")"
-            query("SELECT CAST(\(function)(\(value)) AS DECIMAL(20)) FROM \(table) WHERE \(condition)") {
+            // The default may have filled the cache, from which any statement may then have drawn.
+            query("SELECT \(limit)(CAST(\(function)(\(value)) AS DECIMAL(20)) + \(cached), \(end)) FROM \(table) WHERE \(condition)") {
                 guard let last = $0.first?[0] else { return next([]) }
                 log.notice("a sequence is advanced past the values of a column that draws from it", ["sequence": "\(sequence)", "table": table])
                 query("DO SETVAL(\(sequence), \(last))", next)
