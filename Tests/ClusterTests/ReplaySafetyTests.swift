@@ -153,6 +153,19 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a session with user variables ends the transaction that it began as a switchover did`() throws {
+            try Cluster.runWithSchema([counters("t")]) { cluster in
+                nonisolated(unsafe) let driver = try session(cluster.master, "SET @x = 1", "SET autocommit = 0")
+                let client = Background {
+                    for sql in ["UPDATE t SET n = @x + SLEEP(0.5) WHERE k = 1", "COMMIT"] { try driver.run(sql) }
+                }
+                try waitUntil("the update runs") { try cluster.master.root("SHOW PROCESSLIST").contains("User sleep") }
+                try cluster.switchOver(to: cluster.slave(1))
+                try client.value()
+                #expect(try driver.run("SELECT n + @x FROM t WHERE k = 1") == ["2"])
+            }
+        }
+
         @Test func `new sessions set their variables and read through switchovers`() throws {
             try Cluster.runWithSchema([counters("t")]) { cluster in
                 let isOver = Atomic(false)

@@ -317,6 +317,8 @@ package final class ClientSession: IterationEndWork {
             scope.state.isHeldForSwitchover = true
             return nil
         }
+        // The statement that was running when the session was held has left a transaction, which the session must be able to end.
+        if scope.localState.inTransaction { scope.state.isHeldForSwitchover = false }
         var isActive: Bool { scope.machine.isWriting || scope.localState.inTransaction && connection.currentConnection?.isOpen == true }
         if isActive, isIdle, !isReplayable, EventLoop.nowMs() - lastActiveAtMs >= idleMs, !scope.localState.hasWritten,
             connection.pinnedConnection?.needsReset == false
