@@ -166,6 +166,22 @@ extension WholeClusters {
             }
         }
 
+        @Test func `autocommit stays on if it was switched on during a switchover`() throws {
+            try Cluster.runWithSchema([counters("t"), "CREATE SEQUENCE s"]) { cluster in
+                nonisolated(unsafe) let driver = try session(cluster.slave(2), "SET autocommit = 0", "UPDATE t SET n = 1", "COMMIT")
+                nonisolated(unsafe) let (cluster, blocker) = (cluster, try session(cluster.master, "BEGIN", "SET @x = 1", "UPDATE t SET n = 2"))
+                let switchover = Background { try cluster.switchOver(to: cluster.slave(1)) }
+                try waitUntil("the switchover has begun") { cluster.master.logText.contains("changing the master") }
+                let client = Background { try driver.run("SET autocommit = 1") }
+                try waitUntil("the statement waits") { try blocker.run("SHOW PROCESSLIST").contains { $0.contains("SET autocommit = 1") } }
+                try blocker.run("COMMIT")
+                try switchover.value()
+                _ = try client.value()
+                try driver.refused(1105, "SELECT LASTVAL(s)")
+                #expect(try driver.run("SELECT @@autocommit FROM t WHERE k = 1 FOR UPDATE") == ["1"])
+            }
+        }
+
         @Test func `new sessions set their variables and read through switchovers`() throws {
             try Cluster.runWithSchema([counters("t")]) { cluster in
                 let isOver = Atomic(false)

@@ -311,6 +311,8 @@ package struct ForwardingMachine {
     private mutating func abandonConnection(reason: String) -> [Action] {
         let hadState = session.isLossUnreported || session.hasUnreplayableState
         unrecordedLostPins = abandonState()
+        // The next connection receives this setting, so it is not lost. A later error would otherwise bring it back.
+        if !hadState, session.isAutocommitOff { unrecordedLostPins.remove(.autocommitOff) }
         session.isLossUnreported = hadState && currentExchange?.isStatement != true
         guard currentExchange != nil else { return [.disconnect] }
         return [.disconnect] + finishExchange(hadState ? .stateLost : .masterUnreachable(reason))
