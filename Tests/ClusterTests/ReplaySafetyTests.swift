@@ -137,6 +137,9 @@ extension WholeClusters {
                     #expect(try driver.run("SELECT FOUND_ROWS()") == ["5"])
                     try driver.run("COMMIT")
                 }
+                let forwarded = try session(cluster.slave(1), "SELECT SQL_CALC_FOUND_ROWS k FROM t WHERE k > 0 LIMIT 1 FOR UPDATE")
+                try forwarded.run("INSERT INTO t (n) VALUES (1)")
+                #expect(try forwarded.run("SELECT FOUND_ROWS()") == ["3"])
                 let driver = try session(cluster.slave(2), "INSERT INTO plain VALUES (0)")
                 try cluster.switchOver(to: cluster.slave(1))
                 try driver.run("PREPARE last FROM 'SELECT LASTVAL(s)'")

@@ -87,6 +87,7 @@ extension WholeClusters {
                 let report = Processes.shell("\(NodeProcess.binary) doctor 127.0.0.1:\(cluster.master.port) --output \(cluster.master.data)/report")
                     .output
                 #expect(report.matches(of: /The table (\S+) can differ/).map(\.1) == ["`d`.`old`", "`d`.`older`", "`d`.`orphan`"], "\(report)")
+                #expect(report.contains(/its\s+column\s+`s`:/), "\(report)")
             }
         }
 

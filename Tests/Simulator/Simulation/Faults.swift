@@ -47,7 +47,7 @@ extension SimulatedCluster {
         weather.calm()
         for partition in partitions.indices { heal(partition) }
         if options.scenario == .manual, let leader, !leader.isManual {
-            tell("\(leader.name) is lost for good")
+            tell("\(leader.name) has failed permanently")
             leader.isWanted = false
             leader.crash()
         }

@@ -1,4 +1,4 @@
-/// What an operator does in a run, besides its faults.
+/// The operator's actions in a run, in addition to its faults.
 package enum Scenario: String, CaseIterable, Sendable {
     /// The operator adds and removes nodes.
     case membership

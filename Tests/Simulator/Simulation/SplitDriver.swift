@@ -1,7 +1,7 @@
 import ClusterModel
 import Consensus
 
-/// What a node keeps in memory about a split.
+/// A node's in-memory state of a split.
 struct Splitting {
     var tenure: Tenure = Tenure(electionTimeoutMs: SimulatedCluster.electionTimeoutMs)
     /// The last leader that the node followed, and when it last had a leader or started.

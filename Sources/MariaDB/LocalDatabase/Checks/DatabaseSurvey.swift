@@ -47,9 +47,10 @@ package struct DatabaseSurvey: Sendable {
         reached (db, name, differs) AS (SELECT TABLE_SCHEMA, TABLE_NAME, 0 FROM information_schema.TABLES WHERE TABLE_TYPE = 'SYSTEM VERSIONED' \
         UNION SELECT CONSTRAINT_SCHEMA, TABLE_NAME, differs OR UPDATE_RULE <> DELETE_RULE FROM reached \
         JOIN links ON (UNIQUE_CONSTRAINT_SCHEMA, REFERENCED_TABLE_NAME) = (db, name)) \
-        SELECT DISTINCT db, name FROM reached JOIN information_schema.STATISTICS s ON (s.TABLE_SCHEMA, s.TABLE_NAME) = (db, name) \
+        SELECT db, name, MIN(s.COLUMN_NAME) FROM reached JOIN information_schema.STATISTICS s ON (s.TABLE_SCHEMA, s.TABLE_NAME) = (db, name) \
         WHERE differs AND (INDEX_TYPE = 'HASH' OR (db, name, s.COLUMN_NAME) IN \
-        (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS WHERE \(userSchemas) AND EXTRA LIKE 'VIRTUAL%'))
+        (SELECT DISTINCT TABLE_SCHEMA, TABLE_NAME, COLUMN_NAME FROM information_schema.COLUMNS WHERE \(userSchemas) AND EXTRA LIKE 'VIRTUAL%')) \
+        GROUP BY db, name
         """,
     ]
     private static let timeoutMs: Int = 60_000
@@ -77,7 +78,7 @@ package struct DatabaseSurvey: Sendable {
             "a DELETE that cascades from a system-versioned table into its virtual or long unique index crashes every slave; give the "
             + "foreign keys in between the same rule ON UPDATE as ON DELETE"
         divergingTables =
-            sequenceTables + results[5].map { (name($0), cascade) }
+            sequenceTables + results[5].map { (name($0), "\(Quoting.identifier($0[2] ?? "")): \(cascade)") }
             + Dictionary(grouping: results[3], by: name).sorted { $0.key < $1.key }.compactMap { table, rows in
                 let hazard = ColumnHazards(rows.map { TableColumn(row: Array($0.dropFirst(2))) }).reasons.first
                 return hazard.map { (table, "\(Quoting.identifier($0.column)): \($0.reason.explanation)") }

@@ -61,7 +61,7 @@ import PeerTransport
 
     private func role(toward claimant: NodeID) -> ExcludedNode.Role {
         guard let master = party.master else { return .follower(leader: elections.lastLeader.id, silentMs: elections.lastLeader.silentMs) }
-        // Of two voters, the master can be elected again with the vote of the one that gives way.
+        // In a cluster of two voters, the master can be elected again with the vote of the node that gives way.
         let needsNoOther: Bool = context.membership.configuration.voters.count == 2 && master.commitGate.requiredCopies == 1
         let rival: Split? = context.splitSide.excludes(claimant) ? context.splitSide.split : nil
         return .leader(

@@ -171,7 +171,7 @@ struct TransactionIDRecorder {
             send(known)
             return next()
         }
-        connection.query("SELECT \(StateReader.countColumns) LIMIT 1") { found in
+        connection.query("VALUES (\(StateReader.countColumns)) LIMIT 1") { found in
             if lease.isActive, let row = (try? found.get())?.rows.first {
                 StateReader(scope: scope, lease: lease).saveCounts(row)
                 send(scope.localState.lastInsertID)
