@@ -16,6 +16,18 @@ extension WholeClusters {
             "CREATE TABLE \(name) (id INT AUTO_INCREMENT PRIMARY KEY, k INT UNIQUE, n INT) SELECT seq AS k, 0 AS n FROM seq_1_to_3"
         }
 
+        private static let patient = ["failover": #"{"mode": "automatic", "clientWaitMs": 60000}"#]
+
+        /// Starts a switchover, and returns once every client event loop of the master delays new writes.
+        private func beginSwitchover(_ cluster: Cluster) throws -> Background<Void> {
+            nonisolated(unsafe) let cluster = cluster
+            let switchover = Background { try cluster.switchOver(to: cluster.slave(1)) }
+            try waitUntil("the switchover has begun") { cluster.master.logText.contains("changing the master") }
+            // The log line comes first. Each event loop lists its sessions only after it has learnt of the switchover.
+            try Driver(cluster.master).run(".sessions")
+            return switchover
+        }
+
         @Test func `an insert ID reaches no other row, and hidden writes happen once`() throws {
             let schema =
                 ["upserted", "replaced", "bumped", "viewed", "untouched"].map(counters) + [
@@ -157,27 +169,29 @@ extension WholeClusters {
         }
 
         @Test func `a session with user variables ends the transaction that it began as a switchover did`() throws {
-            try Cluster.runWithSchema([counters("t")]) { cluster in
+            try Cluster.runWithSchema([counters("t")], Self.patient) { cluster in
                 nonisolated(unsafe) let driver = try session(cluster.master, "SET @x = 1", "SET autocommit = 0")
+                let blocker = try session(cluster.master, "XA START 'blocker'", "UPDATE t SET n = 2")
                 let client = Background {
-                    for sql in ["UPDATE t SET n = @x + SLEEP(0.5) WHERE k = 1", "COMMIT"] { try driver.run(sql) }
+                    for sql in ["UPDATE t SET n = @x WHERE k = 1", "COMMIT"] { try driver.run(sql) }
                 }
-                try waitUntil("the update runs") { try cluster.master.root("SHOW PROCESSLIST").contains("User sleep") }
-                try cluster.switchOver(to: cluster.slave(1))
+                try waitUntil("the update runs") { try cluster.master.root("SHOW PROCESSLIST").contains("SET n = @x") }
+                let switchover = try beginSwitchover(cluster)
+                for sql in ["XA END 'blocker'", "XA ROLLBACK 'blocker'"] { try blocker.run(sql) }
+                try switchover.value()
                 try client.value()
                 #expect(try driver.run("SELECT n + @x FROM t WHERE k = 1") == ["2"])
             }
         }
 
         @Test func `autocommit stays on if it was switched on during a switchover`() throws {
-            try Cluster.runWithSchema([counters("t"), "CREATE SEQUENCE s"]) { cluster in
+            try Cluster.runWithSchema([counters("t"), "CREATE SEQUENCE s"], Self.patient) { cluster in
                 nonisolated(unsafe) let driver = try session(cluster.slave(2), "SET autocommit = 0", "UPDATE t SET n = 1", "COMMIT")
-                nonisolated(unsafe) let (cluster, blocker) = (cluster, try session(cluster.master, "BEGIN", "SET @x = 1", "UPDATE t SET n = 2"))
-                let switchover = Background { try cluster.switchOver(to: cluster.slave(1)) }
-                try waitUntil("the switchover has begun") { cluster.master.logText.contains("changing the master") }
+                let blocker = try session(cluster.master, "XA START 'blocker'", "UPDATE t SET n = 2")
+                let switchover = try beginSwitchover(cluster)
                 let client = Background { try driver.run("SET autocommit = 1") }
                 try waitUntil("the statement waits") { try blocker.run("SHOW PROCESSLIST").contains { $0.contains("SET autocommit = 1") } }
-                try blocker.run("COMMIT")
+                for sql in ["XA END 'blocker'", "XA ROLLBACK 'blocker'"] { try blocker.run(sql) }
                 try switchover.value()
                 _ = try client.value()
                 try driver.refused(1105, "SELECT LASTVAL(s)")
