@@ -160,6 +160,18 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a savepoint that precedes a transaction's first table survives`() throws {
+            try Cluster.runWithSchema([counters("t")]) { cluster in
+                let drivers = try cluster.nodes.map { try session($0, "SET autocommit = 0", "SAVEPOINT s") }
+                try cluster.switchOver(to: cluster.slave(1))
+                for driver in drivers {
+                    for sql in ["UPDATE t SET n = 1", "ROLLBACK TO s", "COMMIT", "SAVEPOINT s", "COMMIT"] { try driver.run(sql) }
+                    try driver.refused(1305, "ROLLBACK TO s")
+                    #expect(try driver.run("SELECT SUM(n) FROM t") == ["0"])
+                }
+            }
+        }
+
         @Test func `a COMMIT succeeds after a failed statement that began no transaction`() throws {
             try Cluster.runWithSchema([]) { cluster in
                 let driver = try session(cluster.slave(1), "SET autocommit = 0")

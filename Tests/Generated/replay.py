@@ -86,7 +86,14 @@ class Change:
             roll_back_prepared(client)
         if not self.old_master.is_running:
             self.bed.revive(self.old_master)
+        self.bed.cluster.wait_until_well()
         self.bed.catch_up()
+        self.bed.require_nothing_prepared()
+
+    def excuses_rebuild(self) -> bool:
+        """MariaDB cannot recover an XA transaction whose master died within it, so that node may need a snapshot."""
+        was_cut = any(trial.interruption and trial.script.steps[len(trial.replies)].sql.startswith("XA") for trial in self.trials)
+        return was_cut and "may disagree about the XA transactions" in self.old_master.log.read_text(errors="replace")
 
     def open_transactions(self) -> str:
         sql = "SELECT ID, DB, trx_state, INFO FROM information_schema.INNODB_TRX JOIN information_schema.PROCESSLIST ON ID = trx_mysql_thread_id"
@@ -129,7 +136,7 @@ class Change:
 def run(binary: str, seed: int) -> str:
     dice = Random(f"replay {seed}")
     scripts = [generate(dice, number) for number in range(SCRIPTS)]
-    results, failures = [], []
+    results, failures, excused = [], [], []
     with testbed(binary) as bed, plain_server(bed.cluster.home) as reference:
         kill = None
         for kind in ("kill", "switchover"):
@@ -141,8 +148,10 @@ def run(binary: str, seed: int) -> str:
                 results.append(change.judge())
             except CheckError as error:
                 failures.append(str(error))
-            bed.cluster.wait_until_well()
+            if change.excuses_rebuild():
+                excused.append(change.old_master)
+                results.append("an interrupted XA transaction made the old master rebuild itself")
             kill = change
         require(not failures, "\n".join(failures))
-        bed.require_no_rebuild()
+        bed.require_no_rebuild(excused)
     return "; ".join(results)

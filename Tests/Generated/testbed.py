@@ -5,7 +5,7 @@ import getpass
 import os
 import signal
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -127,8 +127,14 @@ class Testbed:
                 self.inodes[node.number].append(inode)
         return {number: len(inodes) - 1 for number, inodes in self.inodes.items()}
 
-    def require_no_rebuild(self) -> None:
-        require(not any(self.rebuilds().values()), f"a slave rebuilt itself; the counts by node are {self.rebuilds()}")
+    def require_no_rebuild(self, excused: Collection[Node] = ()) -> None:
+        rebuilt = [node for node in self.nodes if self.rebuilds()[node.number] and node not in excused]
+        require(not rebuilt, f"a slave rebuilt itself; the counts by node are {self.rebuilds()}")
+
+    def require_nothing_prepared(self) -> None:
+        for node in self.nodes:
+            with Client(database_socket(node)) as client:
+                require(not (found := client.rows("XA RECOVER")), f"node {node.number} still holds the XA transactions {found}")
 
     def catch_up(self) -> int:
         """Waits until every running node has applied all that the master has, and returns the mark that shows it. A crash ends the wait."""

@@ -133,7 +133,7 @@ class Trial:
 
     def compare(self, reference: Path, stored: Contents, database: str, extra_steps: int) -> None:
         contents = self.run_reference(reference, database, len(self.replies) + extra_steps)
-        renaming = Renaming()
+        renaming, may_have_begun = Renaming(), False
         for index, (step, expected, found) in enumerate(zip(self.script.steps, self.expected, self.replies, strict=False)):
             try:
                 require(expected.error != SYNTAX_ERROR, "the generator wrote invalid SQL")
@@ -143,6 +143,11 @@ class Trial:
                 if "FOUND_ROWS()" in step.sql and index and self.expected[index - 1].error:
                     # The value is undefined after a failed query. One server may even return that of an earlier session.
                     found = replace(found, rows=expected.rows)
+                # With autocommit off, a PREPARE begins a transaction only if one of its sequences is not in the server's table cache.
+                may_have_begun = (may_have_begun or step.channel is Channel.PREPARE or step.sql.startswith("PREPARE")) and not expected.status & (IN_TRANS | AUTOCOMMIT)
+                may_have_begun &= step.sql not in ("COMMIT", "ROLLBACK")
+                if may_have_begun:
+                    found = replace(found, status=found.status & ~IN_TRANS)
                 renaming.reply(expected, found, expected.affected if FRESH_INSERT.match(step.sql) else 1)
             except CheckError as error:
                 raise CheckError(f"statement {index + 1}: {error}") from error

@@ -103,6 +103,8 @@ import SystemIO
         set { window.hasReaders = newValue }
     }
 
+    private var xaRecovery: XARecovery { context.replicationLog.xaRecovery }
+
     var hasPartialBinlog: Bool { binlog.isPartial }
 
     private var hasWork: Bool { !isBeingCopied && (bulkChanges.isBusy || context.appliedPosition.value.sequence < window.lastSendableSequence) }
@@ -195,6 +197,10 @@ import SystemIO
 
     /// Reconciles the journal with the database, then starts applying.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
+        if case .inconsistent(let why) = xaRecovery.verdict, !isTakingOver, !hasReplacedDivergedData {
+            onDiverged?(why)
+            return done(why)
+        }
         guard positions.hasOwnTail, context.settings.database.mode == .private else { return repairBinlog(positions, done) }
         context.database.binlog.endsWithForeignWrite { [weak self] result in
             switch result {
@@ -210,7 +216,8 @@ import SystemIO
 
     private func repairBinlog(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
         // A slave's database does not sync each commit, so after a machine crash its tables may lack transactions that its binlog has.
-        let isDoubtful = context.directory.machineRestarted && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
+        let mayLackRows = context.directory.machineRestarted || xaRecovery.verdict == .binlogIsAhead
+        let isDoubtful = mayLackRows && positions.slave < positions.binlog && context.directory.state.inDoubtWritesEnd == nil
         guard isDoubtful || positions.hasOwnTail else { return alignJournal(positions, done) }
         // Trust the tables and replay the rest from the journal. The binlog must be reset first, or GTID strict mode would reject the
         // replayed transactions.
@@ -246,6 +253,7 @@ import SystemIO
         } catch {
             return done("\(error)")
         }
+        if hasReplacedDivergedData || xaRecovery.verdict == .binlogIsAhead { xaRecovery.databaseReconciled() }
         if let repaired { context.log.notice("the database's binlog was ahead of its position table", ["position": "\(repaired)"]) }
         context.appliedPosition.recordPolledPosition(to: applied)
         if commitLimit != .all { updateCommitLimit(.upTo(applied)) }

@@ -41,6 +41,7 @@ package import NodeConfig
 
     package var binlog: BinlogAdmin { BinlogAdmin(control: control) }
     package var replica: ReplicaAdmin { ReplicaAdmin(control: control) }
+    package var xa: XAAdmin { XAAdmin(control: unloggedConnection) }
     package var contents: ContentsAdmin { ContentsAdmin(control: control, unlogged: unloggedConnection) }
     package var temporaryIndexes: TemporaryIndexAdmin { TemporaryIndexAdmin(connection: indexConnection) }
     package var blockingReaders: BlockingReaderAdmin { BlockingReaderAdmin(connection: readerConnection, isPrivate: isPrivate) }

@@ -9,6 +9,7 @@ package struct GTIDEvent: Sendable, Equatable {
 
     /// The group has no COMMIT. It ends with the first event that does not merely supply context for the next.
     package static let standaloneFlag: UInt8 = 0x01
+    static let commitIDFlag: UInt8 = 0x02
     package static let transactionalFlag: UInt8 = 0x04
     package static let ddlFlag: UInt8 = 0x20
     /// The group ends with an XA PREPARE.

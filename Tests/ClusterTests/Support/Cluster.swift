@@ -9,11 +9,12 @@ final class Cluster {
     private(set) var nodes: [NodeProcess] = []
 
     /// For whoever wants a cluster: it is there for the body, and gone after it whatever happens; a failure shows the nodes' logs.
-    /// `settings` are for every node, `master` for that one besides.
+    /// `settings` are for every node, `master` for that one besides. With `onDisk`, a killed database loses its redo log's buffer, which it
+    /// does not in /dev/shm.
     static func run(
-        slaves: Int = 2, _ settings: [String: String] = [:], master: [String: String] = [:], _ body: (Cluster) throws -> Void
+        slaves: Int = 2, _ settings: [String: String] = [:], master: [String: String] = [:], onDisk: Bool = false, _ body: (Cluster) throws -> Void
     ) throws {
-        let cluster = try Cluster()
+        let cluster = try Cluster(onDisk: onDisk)
         defer { cluster.remove() }
         do {
             try cluster.start(slaves: slaves, settings, master)
@@ -37,8 +38,8 @@ final class Cluster {
         }
     }
 
-    init() throws {
-        let parent = getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
+    init(onDisk: Bool = false) throws {
+        let parent = onDisk ? "/var/tmp" : getenv("TMPDIR").map { String(cString: $0) } ?? "/tmp"
         var template = Array("\(parent)/ddbcluster-XXXXXX".utf8CString)
         root = try #require(mkdtemp(&template)).withMemoryRebound(to: CChar.self, capacity: template.count) { String(cString: $0) }
     }

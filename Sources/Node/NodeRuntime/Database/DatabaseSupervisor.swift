@@ -51,7 +51,13 @@ import SessionRuntime
 
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
-    var healthProblems: [String?] { [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem] }
+    var healthProblems: [String?] { [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, xaProblem] }
+
+    /// A slave with this problem rebuilds itself. A master has no other copy to take, and serves.
+    private var xaProblem: String? {
+        guard node.roles.isMaster, case .inconsistent(let why) = context.replicationLog.xaRecovery.verdict else { return nil }
+        return "This master may differ from its log: \(why). Run .switchover, and then .rebuild on this node; see Docs/Troubleshooting.md."
+    }
 
     /// Creates the `DatabaseServer`. On failure, it begins to shut the node down with an error and returns false.
     func createServer() -> Bool {
@@ -78,6 +84,7 @@ import SessionRuntime
         case .up(let version):
             self.version = version
             driftMonitor.serverStarted()
+            context.replicationLog.xaRecovery.databaseStarted()
             node.clients.databaseStarted()
             connect(to: database.administratorTarget)
             checkServer()
@@ -188,8 +195,11 @@ import SessionRuntime
         ExistingDataCheck(context: context, use: use) { [self] outcome in
             switch outcome {
             case .ready(let position):
-                guard role == .master else { return handToRole(at: position) }
-                SequenceRepair(database, context.log).run { [self] in handToRole(at: position) }
+                context.replicationLog.xaRecovery.check(isMaster: role == .master) { [self] problem in
+                    if let problem { return retryPreparation(problem) }
+                    guard role == .master else { return handToRole(at: position) }
+                    SequenceRepair(database, context.log).run { [self] in handToRole(at: position) }
+                }
             case .retry(let reason): retryPreparation(reason)
             case .refused(let reason): node.fail(reason)
             }

@@ -9,6 +9,8 @@ package struct LocalState {
         package var pins: PinReasons = []
         fileprivate var transactionFeatures: TransactionFeatures = []
         fileprivate var hasWritten = false
+        /// With autocommit off, a savepoint exists before the server reports a transaction.
+        fileprivate var hasEarlySavepoint: Bool = false
         fileprivate var transactionWrites: TransactionWrites = []
         fileprivate var resources = HeldResources()
 
@@ -90,6 +92,8 @@ package struct LocalState {
         wasLastStatementWrite = kind.isWrite
         connection.transactionFeatures.recordExecution(kind)
         if kind.endsTransaction { connection.pins.remove(.nextTransaction) }
+        if kind.endsTransaction || kind.mayCommitTransaction { connection.hasEarlySavepoint = false }
+        if kind.transactionVerb == .savepoint { connection.hasEarlySavepoint = true }
         if kind.transactionVerb == .setCharacteristics, !facts.contains(.setsNextTransaction) { connection.pins.insert(.variables) }
         guard !facts.isEmpty else { return }
 
@@ -148,6 +152,8 @@ package struct LocalState {
 
     /// Updates the pins from the connection's status after a statement.
     package mutating func recordServerStatus(inTransaction: Bool, autocommit: Bool, hasCursors: Bool, writes: TransactionWrites) {
+        if inTransaction || autocommit { connection.hasEarlySavepoint = false }
+        let inTransaction = inTransaction || connection.hasEarlySavepoint
         if self.inTransaction, !inTransaction { connection.pins.remove(.nextTransaction) }
         connection.pins.subtract([.transaction, .autocommitOff, .cursors])
         if inTransaction { connection.pins.insert(.transaction) } else { connection.transactionFeatures = [] }
@@ -211,6 +217,7 @@ package struct LocalState {
     package mutating func connectionLost() {
         unreportedLostPins.formUnion(pins)
         (connection.pins, connection.hasWritten, connection.transactionWrites, connection.resources) = ([], false, [], HeldResources())
+        connection.hasEarlySavepoint = false
         (hasUncopyableSettings, hasSetUserVariables, mayHaveRoutineState, preparedStatements) = (false, false, false, PreparedStatements())
         diagnosticsLost()
     }

@@ -289,6 +289,12 @@ struct StatementRunner {
 
     private func reloadDefaultsAndConclude(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let kind = statement.classification
+        if kind.transactionVerb == .xa, stream.gtid != nil, environment.settings.database.mode == .private {
+            // MariaDB leaves a rollback and a one-phase commit in the redo log's buffer, and crash recovery does not repeat them. See `XAHistory`.
+            return environment.administratorConnection.query("FLUSH LOCAL ENGINE LOGS") { _ in
+                if lease.isActive { awaitQuorumAndReply(statement, end, stream, lease) }
+            }
+        }
         guard kind.classes.contains(.serverAdministration) || kind.changesEvents else { return awaitQuorumAndReply(statement, end, stream, lease) }
         // Only success proves that the client has the privilege for each assignment.
         let hasAssigned = statement.statement.form.executesStatement && (try? end.get()) != nil

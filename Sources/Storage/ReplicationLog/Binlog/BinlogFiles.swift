@@ -44,6 +44,27 @@ package struct BinlogFiles {
         }
     }
 
+    /// Reads the XA groups of the last two files that have transactions. A statement that a crash interrupted is in one of them.
+    func xaHistory() throws(JournalProblem) -> XAHistory {
+        var recent: [String] = []
+        for path in paths.reversed() where recent.count < 2 {
+            var reader: BinlogFileReader = try BinlogFileReader(path)
+            while let event = try? reader.next() {
+                guard event.header.type == .gtid else { continue }
+                recent.insert(path, at: 0)
+                break
+            }
+        }
+        var history: XAHistory = XAHistory()
+        for path in recent {
+            // Crash recovery leaves the torn end of a file in place, and clears the flag that marks the file as open.
+            try forEachEvent(of: path, isNewest: true) { event throws(JournalProblem) in
+                try event.parse { bytes throws(BinlogError) in try history.add(bytes, header: event.header) }
+            }
+        }
+        return history
+    }
+
     /// Fsyncs the newest file. The database synced each earlier file before starting the next.
     package func syncNewest() throws(JournalProblem) {
         let path = paths[paths.count - 1]

@@ -1,0 +1,83 @@
+import BinlogFormat
+import ClusterModel
+import DataDirectory
+import Dispatch
+package import EventLoop
+import LocalDatabase
+import MariaDBConnector
+import NodeLogging
+
+/// Finds out whether a crash has left InnoDB and the binlog of a private database in disagreement about XA transactions. See `XAHistory`.
+@LoopActor package final class XARecovery {
+    package enum Verdict: Equatable, Sendable {
+        case consistent
+        /// A slave's tables lack the last group of its binlog, which it must apply again.
+        case binlogIsAhead
+        /// The tables of a master, or of a former one, may differ from the log. Only a snapshot of another node repairs that.
+        case inconsistent(String)
+    }
+
+    private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.xa-recovery")
+    private static let listedMax: Int = 5
+
+    package private(set) var verdict: Verdict = .consistent
+    private unowned let replicationLog: ReplicationLog
+    private var isDue: Bool = false
+    private var startCount: Int = 0
+
+    init(_ replicationLog: ReplicationLog) { self.replicationLog = replicationLog }
+
+    private var database: LocalDatabase { replicationLog.database }
+    private var isFormerMaster: Bool { replicationLog.directory.state.inDoubtWritesEnd != nil }
+
+    package func databaseStarted() {
+        startCount += 1
+        verdict = .consistent
+        isDue = database.isPrivate && (database.server?.startedAfterCrash == true || isFormerMaster)
+    }
+
+    /// Call this when the database is known to match the log.
+    package func databaseReconciled() { verdict = .consistent }
+
+    /// Sets the verdict, once for each start of the database. `done` receives an error message or nil.
+    package func check(isMaster: Bool, done: @escaping @LoopActor (String?) -> Void) {
+        guard isDue else { return done(nil) }
+        guard !isMaster, !isFormerMaster else {
+            return compare(done) { [self] history, prepared in
+                // The other nodes have dropped these, so no XA statement would ever end them here.
+                database.xa.rollBackUnlogged(isMaster ? [] : history.emptyTransactions(among: prepared))
+                return Self.verdict(on: history.disagreements(with: prepared))
+            }
+        }
+        database.readPositions { [self] result in
+            guard let positions = try? result.get() else { return done("the database's position could not be read") }
+            guard positions.appliedAsReplica < positions.binlogEnd else { return done(nil) }
+            compare(done) { $0.isAhead(of: $1, after: positions.appliedAsReplica.sequence) ? .binlogIsAhead : .consistent }
+        }
+    }
+
+    private static func verdict(on disagreements: Set<XID>) -> Verdict {
+        guard !disagreements.isEmpty else { return .consistent }
+        let listed: String = disagreements.map(\.description).sorted().prefix(listedMax).joined(separator: " and ")
+        return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
+    }
+
+    private func compare(_ done: @escaping @LoopActor (String?) -> Void, _ judge: @escaping @LoopActor (XAHistory, Set<XID>) -> Verdict) {
+        let start: Int = startCount
+        let path: String = replicationLog.binlogDirectory
+        let mayHaveHoles: Bool = replicationLog.directory.machineRestarted
+        replicationLog.loop.run(on: Self.queue) {
+            Result { try BinlogFiles(path, mayHaveHoles: mayHaveHoles).xaHistory() }
+        } done: { [self] history in
+            database.xa.listPrepared { [self] result in
+                guard start == startCount, let prepared = try? result.get() else { return done("the prepared XA transactions could not be listed") }
+                if case .failure(let error) = history {
+                    replicationLog.log.warning("the binlog could not be read, so it explains no prepared XA transaction", ["error": "\(error)"])
+                }
+                verdict = judge((try? history.get()) ?? XAHistory(), prepared)
+                isDue = false
+                done(nil)
+            }
+        }
+    }
+}

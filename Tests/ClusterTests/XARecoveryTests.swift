@@ -1,0 +1,108 @@
+import ClusterHarness
+import Glibc
+import Testing
+
+extension WholeClusters {
+    /// MariaDB's crash recovery does not reconcile XA transactions with the binlog.
+    @Suite struct XACrashes {
+        private func run(mode: String = "automatic", onDisk: Bool = false, _ body: (Cluster) throws -> Void) throws {
+            try Cluster.run(["failover": #"{"mode": "\#(mode)"}"#], onDisk: onDisk) { cluster in
+                let driver = try Driver(cluster.master)
+                for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)", "INSERT INTO d.t VALUES (0)"] { try driver.run(sql) }
+                try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
+                try body(cluster)
+            }
+        }
+
+        /// Returns the session of a transaction that has inserted the value, and has then run these XA statements.
+        @discardableResult private func branch(_ node: NodeProcess, _ value: Int, _ verbs: String...) throws -> Driver {
+            let driver = try Driver(node, database: "d")
+            for sql in ["XA START 'x'", "INSERT INTO t VALUES (\(value))", "XA END 'x'"] + verbs {
+                try driver.run(sql.replacing("'x'", with: "'x\(value)'"))
+            }
+            return driver
+        }
+
+        private func requireSame(_ cluster: Cluster) throws {
+            try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
+            try cluster.requireSameEverywhere()
+            #expect(Set(try cluster.nodes.map { try $0.root("XA RECOVER") }).count == 1)
+        }
+
+        /// The database's commits wait after the binlog has them, and before InnoDB does.
+        private func waitUntilCommitWaits(on node: NodeProcess) throws {
+            try waitUntil("the commit waits") { try node.root("SHOW PROCESSLIST").contains("semi-sync ACK") }
+        }
+
+        @Test func `acknowledged outcomes survive the kill of a master, which needs no rebuild`() throws {
+            try run(onDisk: true) { cluster in
+                let empty = try Driver(cluster.master, database: "d")
+                for sql in ["CREATE TABLE m (i INT) ENGINE=Aria", "XA START 'empty'", "INSERT INTO m VALUES (1)"] { try empty.run(sql) }
+                try empty.refused(1062, "INSERT INTO t VALUES (9), (0)")
+                for sql in ["XA END 'empty'", "XA PREPARE 'empty'"] { try empty.run(sql) }
+                try branch(cluster.master, 1, "XA PREPARE 'x'")
+                for (round, ending) in [["XA COMMIT 'x' ONE PHASE"], ["XA PREPARE 'x'", "XA ROLLBACK 'x'"]].enumerated() {
+                    let driver = try branch(cluster.waitForLeader(), 2 + round)
+                    for sql in ending { try driver.run(sql.replacing("'x'", with: "'x\(2 + round)'")) }
+                    try cluster.replaceMaster()
+                    try requireSame(cluster)
+                    if round == 0 { try Driver(cluster.waitForLeader()).run("XA COMMIT 'x1'") }
+                }
+                for node in cluster.nodes {
+                    #expect(try node.root("SELECT GROUP_CONCAT(i) FROM d.t") == "0,1,2")
+                    #expect(!node.logText.contains("taking a snapshot"))
+                }
+            }
+        }
+
+        @Test(arguments: ["XA COMMIT 'x1' ONE PHASE", "XA PREPARE 'x1'", "XA COMMIT 'x1'"])
+        func `a master that is killed within an XA statement rejoins with the cluster's outcome`(last: String) throws {
+            try run { cluster in
+                nonisolated(unsafe) let driver = try branch(cluster.master, 1)
+                if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
+                for slave in cluster.slaves { try slave.hold() }
+                let client = Background { _ = try? driver.run(last) }
+                try waitUntilCommitWaits(on: cluster.master)
+                try cluster.master.killDatabase()
+                cluster.master.kill()
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                try client.value()
+                _ = try cluster.waitForLeader()
+                try cluster.master.launch()
+                try requireSame(cluster)
+            }
+        }
+
+        @Test(arguments: ["XA PREPARE 'x1'", "XA COMMIT 'x1'"]) func `a slave applies an XA statement that only its binlog has`(last: String) throws {
+            try run { cluster in
+                let (slave, driver) = (cluster.slave(1), try branch(cluster.master, 1))
+                if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
+                try cluster.waitForSlaves()
+                try slave.root("SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 600000")
+                try slave.root("SET GLOBAL rpl_semi_sync_master_enabled = ON")
+                try driver.run(last)
+                try waitUntilCommitWaits(on: slave)
+                try slave.killDatabase()
+                try waitUntil("it has restarted") { slave.logText.contains("serving again") }
+                try requireSame(cluster)
+                #expect(!slave.logText.contains("taking a snapshot"))
+            }
+        }
+
+        @Test func `a master that resumes after such a crash reports it, and a switchover repairs it`() throws {
+            try run(mode: "manual") { cluster in
+                nonisolated(unsafe) let driver = try branch(cluster.master, 1)
+                for slave in cluster.slaves { try slave.hold() }
+                let client = Background { _ = try? driver.run("XA COMMIT 'x1' ONE PHASE") }
+                try waitUntilCommitWaits(on: cluster.master)
+                try cluster.master.killDatabase()
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                try client.value()
+                try waitUntil("health reports it") { cluster.master.health?.contains("XA transactions X'7831',X''") == true }
+                try cluster.switchOver(to: cluster.slave(1))
+                try requireSame(cluster)
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "0,1")
+            }
+        }
+    }
+}
