@@ -25,7 +25,7 @@ struct RowStatementSplitterTests {
     @Test func `every update and delete is in a statement that begins with its own kind`() {
         #expect(split([.writeRowsV1, .deleteRowsV1, .writeRowsV1, .deleteRowsV1, .updateRowsV1]) == "mmW.mmDWD.mmU.")
         #expect(split([.updateRowsV1, .writeRowsV1, .updateRowsV1]) == "mmUWU.")
-        #expect(split([.writeRowsV1, .deleteRowsV1], flags: 0) == "mmWD.")
+        #expect(split([.writeRowsV1, .deleteRowsV1], flags: 0) == "mmW.mmD.")
     }
 
     @Test func `an event is patched alike wherever it is cut into pieces`() {

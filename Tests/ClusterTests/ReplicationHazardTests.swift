@@ -80,14 +80,61 @@ extension WholeClusters {
                 for sql in ["ALTER TABLE old MODIFY n BIGINT, ADD h INT AS (n) STORED", "INSERT INTO old (id) VALUES (1)"] { try driver.run(sql) }
                 for sql in [
                     "CREATE INDEX k ON t (g0, ts)", "CREATE TABLE history (id INT PRIMARY KEY) WITH SYSTEM VERSIONING",
-                    "CREATE TABLE orphan (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES history (id) ON DELETE CASCADE)",
                     "CREATE TABLE child (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES history (id) ON DELETE CASCADE ON UPDATE CASCADE)",
                 ] { try driver.run(sql) }
+                let orphan = "CREATE TABLE orphan (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES history (id) ON DELETE CASCADE)"
+                try cluster.master.root("USE d; \(orphan)")
+                try driver.run("ALTER TABLE orphan ADD v INT AS (p), ADD KEY (v)")
                 for name in ["old", "older"] { try driver.refused(1235, "CREATE TABLE u LIKE \(name)") }
                 let report = Processes.shell("\(NodeProcess.binary) doctor 127.0.0.1:\(cluster.master.port) --output \(cluster.master.data)/report")
                     .output
                 #expect(report.matches(of: /The table (\S+) can differ/).map(\.1) == ["`d`.`old`", "`d`.`older`", "`d`.`orphan`"], "\(report)")
                 #expect(report.contains(/its\s+column\s+`s`:/), "\(report)")
+            }
+        }
+
+        @Test func `a cascade in a transaction that also wrote to a MyISAM table crashes no slave`() throws {
+            let schema = [
+                "CREATE TABLE parent (id INT PRIMARY KEY, k INT UNIQUE) SELECT seq AS id, seq AS k FROM seq_1_to_3",
+                "CREATE TABLE child (p INT, w INT AS (p + 1), KEY (w), FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE)",
+                "INSERT INTO child (p) VALUES (1), (2), (3)", "CREATE TABLE journal (i INT) ENGINE=MyISAM",
+                "CREATE TRIGGER noted AFTER INSERT ON parent FOR EACH ROW REPLACE INTO journal VALUES (NEW.id)",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let (driver, servers) = (try Driver(cluster.master, database: "d"), cluster.slaves.map(\.databasePID))
+                for sql in ["BEGIN", "REPLACE INTO parent VALUES (11, 11), (12, 1)", "COMMIT", "REPLACE INTO parent VALUES (13, 13), (14, 2)"] {
+                    try driver.run(sql)
+                }
+                try cluster.requireSameEverywhere()
+                #expect(cluster.slaves.map(\.databasePID) == servers)
+            }
+        }
+
+        @Test func `whichever statement completes a crashing cascade from a versioned table is refused`() throws {
+            let schema = [
+                "CREATE TABLE `histö-ry` (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "CREATE TABLE plain (id INT PRIMARY KEY)",
+                "CREATE TABLE middle (id INT PRIMARY KEY, v INT AS (id), s TEXT, FOREIGN KEY (id) REFERENCES `histö-ry` (id) ON DELETE CASCADE)",
+                "CREATE TABLE leaf (id INT, v INT AS (id), KEY (v), FOREIGN KEY (id) REFERENCES plain (id) ON UPDATE NO ACTION ON DELETE SET NULL)",
+            ]
+            let unsafe = [
+                "CREATE TABLE u (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES d.`histö-ry` (id) ON DELETE SET NULL ON UPDATE CASCADE)",
+                "CREATE TABLE u (p INT REFERENCES middle (id) ON DELETE CASCADE ON UPDATE CASCADE, s VARCHAR(900), UNIQUE KEY k (s))",
+                "CREATE INDEX k ON middle (v)", "CREATE UNIQUE INDEX k ON middle (s)", "ALTER TABLE middle ADD w INT AS (id), ADD KEY (w)",
+                "ALTER TABLE plain ADD SYSTEM VERSIONING", "ALTER TABLE plain ADD FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE",
+            ]
+            let safe = [
+                "CREATE TABLE same (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES `histö-ry` (id) ON UPDATE CASCADE ON DELETE CASCADE)",
+                "CREATE TABLE restricted (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES middle (id) ON UPDATE CASCADE)",
+                "CREATE UNIQUE INDEX prefix ON middle (s(9))", "ALTER TABLE middle ADD KEY (s), ADD w INT AS (LENGTH(s)) STORED UNIQUE",
+                "INSERT INTO `histö-ry` VALUES (1)", "INSERT INTO middle (id, s) VALUES (1, 's')", "INSERT INTO same VALUES (1, 's')",
+                "DELETE FROM `histö-ry`",
+            ]
+            try Cluster.runWithSchema(["SET NAMES utf8mb4"] + schema) { cluster in
+                let driver = try Driver(cluster.master, database: "d")
+                try driver.run("SET NAMES utf8mb4")
+                for sql in unsafe { try driver.refused(1235, sql) }
+                for sql in safe { try driver.run(sql) }
+                try cluster.requireSameEverywhere()
             }
         }
 

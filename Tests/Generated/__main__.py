@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterator
 from Harness.checks import CheckError
 
 from . import admin, apply, kills, replay
+from .testbed import ServerCrashError
 
 ORACLES: dict[str, Callable[[str, int], str]] = {"apply": apply.run, "replay": replay.run, "admin": admin.run}
 # In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), an upsert that is
@@ -68,14 +69,23 @@ def main() -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     if arguments.kills:
         return int(not attempt(f"{arguments.kills} kills", f"--kills {arguments.kills}", kills.run, arguments.kills))
-    failed = []
+    failed, skipped = [], []
     for name, seed in plan(arguments):
-        if not attempt(f"{name}, seed {seed}", f"{name} --seed {seed}", ORACLES[name], seed):
+        try:
+            is_clean = attempt(f"{name}, seed {seed}", f"{name} --seed {seed}", ORACLES[name], seed)
+        except ServerCrashError as error:
+            print(f"SKIPPED {name}, seed {seed}: a plain server crashes too, at {error}", flush=True)
+            skipped.append(f"{name} --seed {seed}")
+            continue
+        if not is_clean:
             failed.append(f"{name} --seed {seed}")
             if not arguments.keep_going:
                 break
-    print(f"failed: {', '.join(failed)}" if failed else "All seeds are clean.")
-    return int(bool(failed))
+    if skipped:
+        print(f"skipped: {', '.join(skipped)}")
+    print(f"failed: {', '.join(failed)}" if failed else f"All {'other ' * bool(skipped)}seeds are clean.")
+    # Only a search for fresh seeds may leave one out.
+    return int(bool(failed or (skipped and arguments.minutes is None)))
 
 
 sys.exit(main())

@@ -14,9 +14,21 @@ from Harness.cluster import Node
 from .client import CONNECTION_LOST, Client
 from .contents import contents_at, differences
 from .control import StockReplica
-from .reduction import Turn, reduce
+from .reduction import Turn, crashes_plain_server, reduce
 from .schema import Profile, SchemaGenerator
-from .testbed import NOT_REPEATABLE, PATIENCE_SECONDS, SYNTAX_ERROR, Testbed, connect, create, database_socket, testbed, write_mark
+from .testbed import (
+    NOT_REPEATABLE,
+    PATIENCE_SECONDS,
+    SYNTAX_ERROR,
+    ServerCrashError,
+    Testbed,
+    connect,
+    crash_report,
+    create,
+    database_socket,
+    testbed,
+    write_mark,
+)
 from .workload import Channel, WorkloadGenerator
 
 ROUNDS, BLOCKS, SESSIONS = 7, 250, 3
@@ -80,6 +92,9 @@ class Round:
             if self.profile.is_plain:
                 require(0 < 2 * self.counts["applied"] < self.counts["logged"], f"the slave did not merge its backlog: {merging(self.counts)}")
         except (CheckError, OSError) as error:
+            report = crash_report(self.master.data / "mariadb.log")
+            if report and crashes_plain_server(self.bed.cluster.home, self.schema.statements, self.blocks):
+                raise ServerCrashError(f"{self.history[-1][:150]}: {report[:80]}") from error
             raise CheckError(f"{self.database}: {error}\n{self.explain()}") from error
 
     def commit_counts(self) -> Counter[str]:

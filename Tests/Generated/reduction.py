@@ -88,6 +88,12 @@ class Reducer:
         return found
 
 
+def crashes_plain_server(home: Path, schema: list[str], blocks: list[list[Turn]]) -> bool:
+    with contextlib.ExitStack() as servers:
+        reducer = Reducer(home, servers)
+        return reducer.fails(schema, [turn for block in blocks for turn in block]) and reducer.found.get("", "").startswith("the master crashed")
+
+
 def reduce(home: Path, schema: list[str], blocks: list[list[Turn]]) -> str | None:
     """Describes a short history with the same symptom. The result is None if two plain servers replicate the whole history correctly."""
     def flat(chosen: list[list[Turn]]) -> list[Turn]:

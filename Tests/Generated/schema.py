@@ -197,8 +197,8 @@ class SchemaGenerator:
             if table.is_versioned and self.profile.is_comparable:
                 # A node refuses a cascade into a versioned table.
                 on_delete = on_update = "RESTRICT"
-            elif table.has_versioned_ancestor:
-                # Different rules crash any replica, as Docs/Limitations.md says.
+            elif table.has_versioned_ancestor and self.profile.is_comparable:
+                # A node may refuse different rules.
                 on_update = on_delete
             keys.append(f"FOREIGN KEY (parent) REFERENCES {parent.name} (id) ON DELETE {on_delete} ON UPDATE {on_update}")
         return keys

@@ -32,6 +32,10 @@ SETTINGS: dict[str, Any] = {
 }
 
 
+class ServerCrashError(Exception):
+    """The generated statements crash a plain MariaDB server too, so the rest of the seed says nothing about the product."""
+
+
 def connect(node: Node, database: str = "") -> Client:
     """A driver's session on the node."""
     return Client((node.host, node.mysql_port), database, user="app")

@@ -23,6 +23,8 @@ package import NodeConfig
     package let mayHaveTemporaryIndex = SharedFlag()
     /// Sessions set this on a slave, and the slave's role clears it twice a second.
     package let hasRecentReaders = SharedFlag()
+    /// Set if the last `SequenceRepair` failed.
+    package internal(set) var sequenceProblem: String?
     let loop: EventLoop
     private let dataDirectory: String
 

@@ -24,7 +24,6 @@ package struct RowStatementSplitter: Sendable {
     /// The table maps of the current statement, one after another.
     private var maps: [UInt8] = []
     private var firstKind: RowEvent.Kind?
-    private var isTransactional: Bool = false
 
     package init() {}
 
@@ -45,8 +44,7 @@ package struct RowStatementSplitter: Sendable {
     /// event, and then call `beginStatement`.
     package mutating func endsStatement(after event: UnsafeRawBufferPointer, nextType: () -> EventType?) -> Bool {
         guard let header = EventHeader(event) else { return false }
-        if header.type == .gtid { (isTransactional, firstKind) = ((try? GTIDEvent(event: event, header: header))?.isTransactional == true, nil) }
-        guard isTransactional else { return false }
+        if header.type == .gtid { firstKind = nil }
         if header.type == .tableMap, event.count == header.eventBytes { maps.append(contentsOf: event) }
         guard let kind = RowEvent.Kind(header.type), event.count > RowEvent.flagsOffset else { return false }
         guard event[RowEvent.flagsOffset] & RowEvent.statementEndFlag == 0 else {

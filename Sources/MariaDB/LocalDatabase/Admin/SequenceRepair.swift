@@ -31,13 +31,14 @@ package import NodeLogging
         - (COLUMN_TYPE NOT LIKE '%unsigned%'), 63)))
         """
 
-    private let control: ControlConnection
+    private let database: LocalDatabase
     private let log: NodeLog
 
-    package init(_ database: LocalDatabase, _ log: NodeLog) { (control, self.log) = (database.control, log) }
+    package init(_ database: LocalDatabase, _ log: NodeLog) { (self.database, self.log) = (database, log) }
 
-    /// A failure is logged and does not stop the node, because most columns have a key that refuses a repeated value.
+    /// Health reports a failure, which does not stop the node, because most columns have a key that refuses a repeated value.
     package func run(_ done: @escaping @LoopActor () -> Void) {
+        database.sequenceProblem = nil
         query(Self.sequenceExistsSQL) { found in
             guard !found.isEmpty else { return done() }
             let columns = """
@@ -74,9 +75,12 @@ package import NodeLogging
     }
 
     private func query(_ sql: String, _ done: @escaping @LoopActor (Rows) -> Void) {
-        control.query("SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql) { result in
+        database.control.query("SET STATEMENT sql_log_bin=0, sql_mode='', max_statement_time=10, lock_wait_timeout=2 FOR " + sql) { result in
             if case .failure(let error) = result {
                 log.error("a sequence could not be compared with its columns, and may repeat values", ["statement": sql, "error": "\(error)"])
+                database.sequenceProblem =
+                    "A sequence may repeat values, because this master could not compare it with its columns (\(error)): the log has the "
+                    + "statement. Advance the sequence with SETVAL(); the next change of master or restart checks again."
             }
             done((try? result.get())?.rows ?? [])
         }

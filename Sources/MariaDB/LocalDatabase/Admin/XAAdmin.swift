@@ -7,8 +7,11 @@ import MariaDBConnector
     /// A connection without a binlog.
     let control: ControlConnection
 
-    package func listPrepared(_ done: @escaping LocalDatabase.ResultHandler<Set<XID>>) {
-        control.query("XA RECOVER FORMAT='SQL'") { done($0.map { Set($0.rows.compactMap { $0.last.flatMap { $0 }.map(XID.init(sql:)) }) }) }
+    /// Calls `done` with nil if the server does not answer.
+    package func listPrepared(_ done: @escaping @LoopActor (Set<XID>?) -> Void) {
+        control.query("XA RECOVER FORMAT='SQL'") { result in
+            done((try? result.get()).map { Set($0.rows.map { XID(sql: $0[3] ?? "") }) })
+        }
     }
 
     /// A failure leaves the transaction as it was.

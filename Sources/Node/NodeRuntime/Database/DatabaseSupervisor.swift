@@ -51,11 +51,14 @@ import SessionRuntime
 
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
-    var healthProblems: [String?] { [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, xaProblem] }
+    var healthProblems: [String?] {
+        [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem]
+            + (node.roles.isMaster ? [xaProblem, database.sequenceProblem] : [])
+    }
 
     /// A slave with this problem rebuilds itself. A master has no other copy to take, and serves.
     private var xaProblem: String? {
-        guard node.roles.isMaster, case .inconsistent(let why) = context.replicationLog.xaRecovery.verdict else { return nil }
+        guard case .inconsistent(let why) = context.replicationLog.xaRecovery.verdict else { return nil }
         return "This master may differ from its log: \(why). Run .switchover, and then .rebuild on this node; see Docs/Troubleshooting.md."
     }
 

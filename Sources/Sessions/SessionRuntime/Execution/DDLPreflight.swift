@@ -1,6 +1,7 @@
 import ClusterModel
 import MariaDBConnector
 import MySQLProtocol
+import NodeConfig
 import SessionMachine
 import StatementGate
 
@@ -39,6 +40,15 @@ struct DDLPreflight {
             }
         }
         let refusal = Self.refusal(condition.failureReason)
+        if case .hasReplicableCascades(let change) = condition.requirement {
+            return CascadeCheck(catalog: environment.administratorConnection, connection: connection, table: condition, change: change).run {
+                isSafe in
+                guard lease.isActive else { return }
+                // An external database may hide InnoDB's dictionary from the node's account.
+                if isSafe ?? (environment.settings.database.mode == .external) { return check(conditions, from: index + 1, done: done) }
+                done(isSafe == nil ? .refused(ReplyError(.notReady, "the foreign keys could not be read, so this was not run; try again")) : refusal)
+            }
+        }
         evaluate(condition) { isMet in
             if let isMet { return isMet ? check(conditions, from: index + 1, done: done) : done(refusal) }
             // LOCK TABLES would commit an open transaction, and release the session's other locks.
@@ -160,7 +170,9 @@ extension TablePrecondition {
     private var droppedKeyAndColumnNames: [[UInt8]] {
         switch requirement {
         case .hasUniqueKey(let names), .hasUniqueKeyIfSpatial(let names): names
-        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables, .hasReplicableColumns: []
+        case .isEmpty, .hasStableRowOrder, .isPermanent, .hasNoCascade, .isUnversioned, .hasNoReferencedTables, .hasReplicableColumns,
+            .hasReplicableCascades:
+            []
         }
     }
 
@@ -172,7 +184,7 @@ extension TablePrecondition {
         case .hasStableRowOrder: return isInnoDB && shape["is_ordered"] == "1" ? true : nil
         case .hasUniqueKey: return !isInnoDB || shape["uniques"] != "0"
         case .hasUniqueKeyIfSpatial: return shape["spatial_keys"] == "0" || shape["uniques"] != "0"
-        case .isPermanent, .hasNoReferencedTables, .hasReplicableColumns: return true
+        case .isPermanent, .hasNoReferencedTables, .hasReplicableColumns, .hasReplicableCascades: return true
         case .hasNoCascade: return shape["cascades"] == "0"
         case .isUnversioned: return shape["versioned"] != "1"
         }

@@ -4,7 +4,7 @@ struct TokenBuffer {
         let kind: Token.Kind
         /// The lowercase text of an unquoted word; empty for any other token.
         let word: String
-        /// The content of an identifier or string, without quotes.
+        /// The content of an identifier, number or string, without quotes.
         let content: [UInt8]
         /// The character of a `.punctuation`, else 0.
         let punctuationByte: UInt8
@@ -58,7 +58,7 @@ struct TokenBuffer {
 
     mutating func append(_ token: Token, _ lexer: Lexer) {
         let hasContent = token.isName || token.kind == .string
-        let content = token.kind == .word ? Array(lexer.text[token.range]) : hasContent ? lexer.decoded(token) : []
+        let content = token.kind == .word || token.kind == .number ? Array(lexer.text[token.range]) : hasContent ? lexer.decoded(token) : []
         let word = token.kind == .word ? String(decoding: content.map(lowercased), as: UTF8.self) : ""
         let end = token.range.upperBound + (token.kind == .quotedName || token.kind == .string ? 1 : 0)
         elements.append(

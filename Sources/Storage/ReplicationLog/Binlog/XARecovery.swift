@@ -21,14 +21,23 @@ import NodeLogging
     private static let listedMax: Int = 5
 
     package private(set) var verdict: Verdict = .consistent
-    private unowned let replicationLog: ReplicationLog
+    private let loop: EventLoop
+    private let database: LocalDatabase
+    private let directory: NodeDirectory
+    private let binlogDirectory: String
+    private let log: NodeLog
     private var isDue: Bool = false
     private var startCount: Int = 0
 
-    init(_ replicationLog: ReplicationLog) { self.replicationLog = replicationLog }
+    init(_ loop: EventLoop, _ database: LocalDatabase, _ directory: NodeDirectory, binlogDirectory: String, log: NodeLog) {
+        self.loop = loop
+        self.database = database
+        self.directory = directory
+        self.binlogDirectory = binlogDirectory
+        self.log = log
+    }
 
-    private var database: LocalDatabase { replicationLog.database }
-    private var isFormerMaster: Bool { replicationLog.directory.state.inDoubtWritesEnd != nil }
+    private var isFormerMaster: Bool { directory.state.inDoubtWritesEnd != nil }
 
     package func databaseStarted() {
         startCount += 1
@@ -64,15 +73,15 @@ import NodeLogging
 
     private func compare(_ done: @escaping @LoopActor (String?) -> Void, _ judge: @escaping @LoopActor (XAHistory, Set<XID>) -> Verdict) {
         let start: Int = startCount
-        let path: String = replicationLog.binlogDirectory
-        let mayHaveHoles: Bool = replicationLog.directory.machineRestarted
-        replicationLog.loop.run(on: Self.queue) {
+        let path: String = binlogDirectory
+        let mayHaveHoles: Bool = directory.machineRestarted
+        loop.run(on: Self.queue) {
             Result { try BinlogFiles(path, mayHaveHoles: mayHaveHoles).xaHistory() }
         } done: { [self] history in
-            database.xa.listPrepared { [self] result in
-                guard start == startCount, let prepared = try? result.get() else { return done("the prepared XA transactions could not be listed") }
+            database.xa.listPrepared { [self] prepared in
+                guard start == startCount, let prepared else { return done("the prepared XA transactions could not be listed") }
                 if case .failure(let error) = history {
-                    replicationLog.log.warning("the binlog could not be read, so it explains no prepared XA transaction", ["error": "\(error)"])
+                    log.warning("the binlog could not be read, so it explains no prepared XA transaction", ["error": "\(error)"])
                 }
                 verdict = judge((try? history.get()) ?? XAHistory(), prepared)
                 isDue = false
