@@ -144,8 +144,8 @@ class Trial:
                     # The value is undefined after a failed query. One server may even return that of an earlier session.
                     found = replace(found, rows=expected.rows)
                 # With autocommit off, a PREPARE begins a transaction only if one of its sequences is not in the server's table cache.
-                may_have_begun = (may_have_begun or step.channel is Channel.PREPARE or step.sql.startswith("PREPARE")) and not expected.status & (IN_TRANS | AUTOCOMMIT)
-                may_have_begun &= step.sql not in ("COMMIT", "ROLLBACK")
+                may_have_begun |= step.channel is Channel.PREPARE or step.sql.startswith("PREPARE")
+                may_have_begun &= not expected.status & (IN_TRANS | AUTOCOMMIT) and step.sql not in ("COMMIT", "ROLLBACK")
                 if may_have_begun:
                     found = replace(found, status=found.status & ~IN_TRANS)
                 renaming.reply(expected, found, expected.affected if FRESH_INSERT.match(step.sql) else 1)
