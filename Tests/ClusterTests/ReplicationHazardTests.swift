@@ -114,12 +114,16 @@ extension WholeClusters {
             let schema = [
                 "CREATE TABLE `histö-ry` (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "CREATE TABLE plain (id INT PRIMARY KEY)",
                 "CREATE TABLE middle (id INT PRIMARY KEY, v INT AS (id), s TEXT, FOREIGN KEY (id) REFERENCES `histö-ry` (id) ON DELETE CASCADE)",
+                "ALTER TABLE middle ADD a VARCHAR(500) UNIQUE, ADD b VARCHAR(500)", "CREATE TABLE isam (id INT, s TEXT UNIQUE) ENGINE=MyISAM",
+                "CREATE TABLE PLAIN (id INT PRIMARY KEY) WITH SYSTEM VERSIONING",
                 "CREATE TABLE leaf (id INT, v INT AS (id), KEY (v), FOREIGN KEY (id) REFERENCES plain (id) ON UPDATE NO ACTION ON DELETE SET NULL)",
             ]
             let unsafe = [
                 "CREATE TABLE u (p INT, s TEXT UNIQUE, FOREIGN KEY (p) REFERENCES d.`histö-ry` (id) ON DELETE SET NULL ON UPDATE CASCADE)",
                 "CREATE TABLE u (p INT REFERENCES middle (id) ON DELETE CASCADE ON UPDATE CASCADE, s VARCHAR(900), UNIQUE KEY k (s))",
                 "CREATE INDEX k ON middle (v)", "CREATE UNIQUE INDEX k ON middle (s)", "ALTER TABLE middle ADD w INT AS (id), ADD KEY (w)",
+                "ALTER TABLE middle ADD UNIQUE (a, b)", "ALTER TABLE middle RENAME COLUMN v TO w, ADD KEY (w)",
+                "ALTER TABLE isam ENGINE=InnoDB, ADD FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE",
                 "ALTER TABLE plain ADD SYSTEM VERSIONING", "ALTER TABLE plain ADD FOREIGN KEY (id) REFERENCES middle (id) ON DELETE CASCADE",
             ]
             let safe = [

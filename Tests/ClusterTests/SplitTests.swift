@@ -89,10 +89,12 @@ extension WholeClusters.Aftermaths {
             try write(100, onMasterOf: [forced])
             forced.kill()
             for node in others { try node.launch() }
-            try write(1, onMasterOf: others)
-            for node in others { try waitUntil("it has applied the write") { node.ask("SELECT v FROM d.t")?.rows.count == 1 } }
+            for value in 1...20 { try write(value, onMasterOf: others) }
+            for node in others { try waitUntil("it has applied the writes") { node.ask("SELECT v FROM d.t")?.rows.count == 20 } }
             try forced.launch()
             try waitUntilReunited(cluster, with: ["100"])
+            // Their own history was the longer one, and its position would let reads pass without waiting.
+            for node in others { try waitUntil("\(node.name) has the master's position") { try node.status("applied") == forced.status("applied") } }
             let periods = others.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
             #expect(periods[0].ended <= periods[1].began, "\(periods)")
         }

@@ -43,6 +43,21 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a slave with manual failover is not given the role back by a winner with a backlog`() throws {
+            try run { cluster in
+                let (manual, other) = (cluster.slave(1), cluster.slave(2))
+                try manual.reload(["failover": #"{"mode": "manual", "electionTimeoutMs": 1000, "clientWaitMs": 20000}"#])
+                try waitUntil("it has reloaded") { try manual.status("failover").hasPrefix("manual") }
+                other.kill()
+                try cluster.master.connect().ok("CREATE TABLE d.large (i INT PRIMARY KEY) SELECT seq AS i FROM d.seq_1_to_400000")
+                try waitUntil("it has applied the table") { try manual.status("applied") == cluster.master.status("applied") }
+                cluster.master.kill()
+                try other.launch()
+                try waitUntil("the other is master", within: 90) { cluster.leader === other }
+                #expect(!manual.logText.contains("serving as master"))
+            }
+        }
+
         @Test func `a slave with manual failover that alone has the last write hands its log over, and does not serve`() throws {
             try run { cluster in
                 let (manual, other) = (cluster.slave(1), cluster.slave(2))

@@ -5,8 +5,8 @@ import Testing
 extension WholeClusters {
     /// MariaDB's crash recovery does not reconcile XA transactions with the binlog.
     @Suite struct XACrashes {
-        private func run(mode: String = "automatic", onDisk: Bool = false, _ body: (Cluster) throws -> Void) throws {
-            try Cluster.run(["failover": #"{"mode": "\#(mode)"}"#], onDisk: onDisk) { cluster in
+        private func run(mode: String = "automatic", timeoutMs: Int = 1000, onDisk: Bool = false, _ body: (Cluster) throws -> Void) throws {
+            try Cluster.run(["failover": #"{"mode": "\#(mode)", "electionTimeoutMs": \#(timeoutMs)}"#], onDisk: onDisk) { cluster in
                 let driver = try Driver(cluster.master)
                 for sql in ["CREATE DATABASE d", "CREATE TABLE d.t (i INT PRIMARY KEY)", "INSERT INTO d.t VALUES (0)"] { try driver.run(sql) }
                 try waitUntil("all vote") { try cluster.nodes.allSatisfy { try $0.status("members") == "1=voter 2=voter 3=voter" } }
@@ -57,7 +57,8 @@ extension WholeClusters {
 
         @Test(arguments: ["XA COMMIT 'x1' ONE PHASE", "XA PREPARE 'x1'", "XA COMMIT 'x1'"])
         func `a master that is killed within an XA statement rejoins with the cluster's outcome`(last: String) throws {
-            try run { cluster in
+            // The master must not step down by itself while its slaves are held.
+            try run(timeoutMs: 5000) { cluster in
                 nonisolated(unsafe) let driver = try branch(cluster.master, 1)
                 if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
                 for slave in cluster.slaves { try slave.hold() }
@@ -73,16 +74,44 @@ extension WholeClusters {
             }
         }
 
+        @Test func `such a master that alone has the last write hands it over instead of serving`() throws {
+            try run(timeoutMs: 5000) { cluster in
+                nonisolated(unsafe) let driver = try branch(cluster.master, 1)
+                for slave in cluster.slaves { try slave.hold() }
+                let client = Background { _ = try? driver.run("XA COMMIT 'x1' ONE PHASE") }
+                try waitUntilCommitWaits(on: cluster.master)
+                try cluster.master.killDatabase()
+                for node in cluster.nodes { node.kill() }
+                try client.value()
+                for node in [cluster.master, cluster.slave(1)] { try node.launch() }
+                try waitUntil("the slave is master", within: 90) { cluster.leader === cluster.slave(1) }
+                try cluster.slave(2).launch()
+                try requireSame(cluster)
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "0,1")
+            }
+        }
+
         @Test(arguments: ["XA PREPARE 'x1'", "XA COMMIT 'x1'"]) func `a slave applies an XA statement that only its binlog has`(last: String) throws {
             try run { cluster in
                 let (slave, driver) = (cluster.slave(1), try branch(cluster.master, 1))
                 if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
                 try cluster.waitForSlaves()
-                try slave.root("SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 600000")
-                try slave.root("SET GLOBAL rpl_semi_sync_master_enabled = ON")
+                // The applier is kept before its commit until the node is held, because the node would switch semi-sync off again.
+                try slave.reload(["replication": #"{"readerGraceMs": 0}"#])
+                nonisolated(unsafe) let server = slave
+                let blocker = Background { _ = try? server.root("BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT; DO SLEEP(100)") }
+                let sleeper = "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
+                try waitUntil("commits are blocked") { try slave.root(sleeper) != "" }
                 try driver.run(last)
+                let applier = "SELECT STATE FROM information_schema.PROCESSLIST WHERE COMMAND = 'Slave_SQL'"
+                try waitUntil("the applier waits") { try slave.root(applier).contains("backup lock") }
+                try slave.hold()
+                try slave.root("SET GLOBAL rpl_semi_sync_master_wait_point = AFTER_SYNC, GLOBAL rpl_semi_sync_master_timeout = 600000")
+                try slave.root("SET GLOBAL rpl_semi_sync_master_enabled = ON; KILL \(slave.root(sleeper))")
+                try blocker.value()
                 try waitUntilCommitWaits(on: slave)
                 try slave.killDatabase()
+                slave.signal(SIGCONT)
                 try waitUntil("it has restarted") { slave.logText.contains("serving again") }
                 try requireSame(cluster)
                 #expect(!slave.logText.contains("taking a snapshot"))
@@ -90,7 +119,7 @@ extension WholeClusters {
         }
 
         @Test func `a master that resumes after such a crash reports it, and a switchover repairs it`() throws {
-            try run(mode: "manual") { cluster in
+            try run(mode: "manual", timeoutMs: 5000) { cluster in
                 nonisolated(unsafe) let driver = try branch(cluster.master, 1)
                 for slave in cluster.slaves { try slave.hold() }
                 let client = Background { _ = try? driver.run("XA COMMIT 'x1' ONE PHASE") }
@@ -99,6 +128,9 @@ extension WholeClusters {
                 for slave in cluster.slaves { slave.signal(SIGCONT) }
                 try client.value()
                 try waitUntil("health reports it") { cluster.master.health?.contains("XA transactions X'7831',X''") == true }
+                try cluster.master.stop()
+                try cluster.master.launch()
+                try waitUntil("health still reports it") { cluster.master.health?.contains("XA transactions X'7831',X''") == true }
                 try cluster.switchOver(to: cluster.slave(1))
                 try requireSame(cluster)
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "0,1")

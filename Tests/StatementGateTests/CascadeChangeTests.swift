@@ -17,12 +17,17 @@ struct CascadeChangeTests {
     }
 
     @Test func `an index is computed if its column is virtual, or long and unique`() {
-        for columns in ["s TEXT UNIQUE", "s VARCHAR(769), UNIQUE KEY k (s DESC)", "v INT AS (1), KEY (v)", "i INT, UNIQUE (i) USING HASH"] {
+        for columns in [
+            "s TEXT UNIQUE", "s VARCHAR(769), UNIQUE KEY k (s DESC)", "v INT AS (1), KEY (v)", "i INT, UNIQUE (i) USING HASH",
+            "a VARCHAR(500), b NATIONAL CHAR VARYING(500), UNIQUE (a, b)", "s TEXT, UNIQUE (s(1000))", "i INT, UNIQUE KEY k TYPE HASH (i)",
+        ] {
             #expect(change("CREATE TABLE t (\(columns))")?.addsComputedIndex == true, "\(columns)")
         }
-        for columns in ["s TEXT, UNIQUE (s(9))", "s VARCHAR(768) UNIQUE", "v INT AS (1) STORED, KEY (v)", "i INT UNIQUE, s TEXT, KEY (s)"] {
+        for columns in [
+            "s TEXT, UNIQUE (s(9))", "s VARCHAR(768) UNIQUE", "v INT AS (1) STORED, KEY (v)", "i INT, s TEXT, UNIQUE (i), KEY (s) USING HASH",
+        ] {
             #expect(change("CREATE TABLE t (\(columns))") == nil, "\(columns)")
         }
-        #expect(change("CREATE UNIQUE INDEX k ON t (a, s(9))").map { [$0.keyedColumns, $0.uniqueColumns] } == [["a", "s"], ["a"]])
+        #expect(change("CREATE UNIQUE INDEX k ON t (a, s(9))").map { [$0.keyedColumns] + $0.uniqueKeys.map(\.columns) } == [["a", "s"], ["a"]])
     }
 }

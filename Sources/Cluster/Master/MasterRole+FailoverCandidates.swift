@@ -4,12 +4,12 @@ import NodeCore
 import Replication
 
 extension MasterRole {
-    /// The most up-to-date voter among the slaves that report a healthy state.
+    /// The most up-to-date voter among the slaves that report a healthy state, and may take over without an operator.
     package var bestFailoverCandidate: Member? {
         // During a takeover, exclude slaves that lack part of this node's log: their campaign would depose this node but could not win.
         let least = takeover.map { Position($0.epochMarker) } ?? .start
         let able = slaves.filter { $0.hasMatchingLog && $0.lastAck.state.isReplicating && $0.lastAck.received >= least }
-        let members = able.compactMap { slave in
+        let members = able.filter { $0.profile?.hasManualFailover != true }.compactMap { slave in
             slave.member.flatMap { membershipDriver.configuration.member($0.id) }.flatMap { $0.kind == .voter ? ($0, slave.lastAck) : nil }
         }
         return members.max { ($0.1.received, $0.1.applied) < ($1.1.received, $1.1.applied) }?.0

@@ -184,7 +184,7 @@ package import Replication
 
     var slaveProtocolVersion: ProtocolVersion { machine.slaveVersion }
 
-    fileprivate var profile: NodeProfile? { machine.slaveProfile }
+    var profile: NodeProfile? { machine.slaveProfile }
 
     /// The health problem that the slave reported about itself, or nil if it has none.
     var reportedProblem: String? { machine.slaveProfile?.healthProblem }

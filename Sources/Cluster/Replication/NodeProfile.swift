@@ -52,6 +52,8 @@ package struct NodeProfile: Equatable, Sendable {
     package var healthProblem: String?
     /// Whether no client has read from this slave lately, so that it may receive the log in batches.
     package var hasNoReaders = false
+    /// Whether only an operator may make this slave master.
+    package var hasManualFailover: Bool = false
     /// A slave's place in the master's `RebuildTurns`, and the master's decision. Release 0.2.0 sends neither.
     package var rebuildRequest: RebuildTurns.Request?, rebuildTurn: RebuildTurns.Turn?
     /// From a master, its record of verifications. From a slave, the first of the differences that it knows of.
@@ -72,6 +74,7 @@ package struct NodeProfile: Equatable, Sendable {
             case "protocol.cluster": clusterVersion = UInt8(value).map(ProtocolVersion.init)
             case "problem": healthProblem = value
             case "readers": hasNoReaders = value == "none"
+            case "failover": hasManualFailover = value == "manual"
             case "rebuild": rebuildRequest = RebuildTurns.Request(rawValue: value)
             case "rebuild.turn": rebuildTurn = NodeID(value).map { .node($0) } ?? .nobody
             case "verification": verification = value
@@ -86,7 +89,7 @@ package struct NodeProfile: Equatable, Sendable {
         let fixed: [[String?]] = [
             ["protocol", "\(version.number)"], ["protocol.cluster", clusterVersion.map { "\($0.number)" }], ["problem", healthProblem],
             ["readers", hasNoReaders ? "none" : nil], ["rebuild", rebuildRequest?.rawValue], ["rebuild.turn", turn], ["verification", verification],
-            ["snapshots", snapshotCount.map { "\($0)" }],
+            ["snapshots", snapshotCount.map { "\($0)" }], ["failover", hasManualFailover ? "manual" : nil],
         ]
         return fixed.filter { $0[1] != nil } + sharedSettings.sorted { $0.key < $1.key }.map { [Self.sharedSettingPrefix + $0.key, $0.value] }
     }

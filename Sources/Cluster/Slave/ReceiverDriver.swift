@@ -120,6 +120,7 @@ import Telemetry
             return reportNeedsSnapshot(why)
         case .cut(let position):
             let path = "\(context.directory.path)/cut-off/after-\(position).binlog"
+            slave.replica.journalWillBeCut(after: position)
             journal.truncate(to: position, savingTo: path) { [weak self] result in
                 guard let self, current != nil, self.link.channel === current else { return }
                 switch result {

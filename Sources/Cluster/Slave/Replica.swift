@@ -105,6 +105,12 @@ import SystemIO
 
     private var xaRecovery: XARecovery { context.replicationLog.xaRecovery }
 
+    /// The reason why the database must be replaced. The only voter with data serves all the same, because no other node can.
+    private var xaDifference: String? {
+        guard case .inconsistent(let why) = xaRecovery.verdict, !hasReplacedDivergedData else { return nil }
+        return isTakingOver && context.membership.configuration.dataVoters.count == 1 ? nil : why
+    }
+
     var hasPartialBinlog: Bool { binlog.isPartial }
 
     private var hasWork: Bool { !isBeingCopied && (bulkChanges.isBusy || context.appliedPosition.value.sequence < window.lastSendableSequence) }
@@ -126,7 +132,7 @@ import SystemIO
     package var databaseStartFailure: String?
     /// The reason the database cannot reach the end of the log, or nil if no problem is known.
     package var cannotApplyReason: String? {
-        applyFailure?.description ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
+        applyFailure?.description ?? xaDifference ?? databaseStartFailure.map { "the database does not start: \($0.replacing("\n", with: " "))" }
     }
 
     /// Whether the appliers are skipping row errors on MEMORY tables that this node lost.
@@ -197,8 +203,9 @@ import SystemIO
 
     /// Reconciles the journal with the database, then starts applying.
     private func reconcile(_ positions: Applier.Positions, _ done: @escaping @LoopActor (String?) -> Void) {
-        if case .inconsistent(let why) = xaRecovery.verdict, !isTakingOver, !hasReplacedDivergedData {
-            onDiverged?(why)
+        if let why = xaDifference {
+            // An elected node ships its log, and then hands over.
+            if !isTakingOver { onDiverged?(why) }
             return done(why)
         }
         guard positions.hasOwnTail, context.settings.database.mode == .private else { return repairBinlog(positions, done) }
@@ -247,14 +254,19 @@ import SystemIO
             return done(why)
         }
         do throws(SystemError) {
+            if hasReplacedDivergedData || xaRecovery.verdict == .binlogIsAhead { try xaRecovery.databaseReconciled() }
             try context.directory.storeBootID()
             try context.directory.store(unsettled: nil)
             if context.directory.state.inDoubtDDLAfter ?? applied != applied { try context.directory.store(doubtAfter: nil) }
         } catch {
             return done("\(error)")
         }
-        if hasReplacedDivergedData || xaRecovery.verdict == .binlogIsAhead { xaRecovery.databaseReconciled() }
         if let repaired { context.log.notice("the database's binlog was ahead of its position table", ["position": "\(repaired)"]) }
+        if hasReplacedDivergedData {
+            // The replaced database may have been further along its own history.
+            context.appliedPosition.reset()
+            applyLimit.historyReplaced(after: applied)
+        }
         context.appliedPosition.recordPolledPosition(to: applied)
         if commitLimit != .all { updateCommitLimit(.upTo(applied)) }
         let reaches = !parts && (journal.index.startsAfter ?? journal.writtenPosition) <= applied && applied <= journal.writtenPosition
@@ -349,6 +361,11 @@ import SystemIO
 
     package func updateCommitLimit(_ new: CommitLimit) {
         if applyLimit.raiseCommitLimit(new, applied: context.appliedPosition.value) { applyLimitMoved() }
+    }
+
+    func journalWillBeCut(after position: Position) {
+        applyLimit.historyReplaced(after: position)
+        updateBinlogServerLimit()
     }
 
     /// Called when the link to the master has ended and everything it sent is written.

@@ -1,6 +1,7 @@
 package import ClusterModel
 package import EventLoop
 import LocalDatabase
+import NodeConfig
 package import NodeCore
 package import PeerTransport
 package import Replication
@@ -49,6 +50,7 @@ extension SlaveDelegate {
         var profile = NodeProfile(layout: context.clusterWideServerSettings, problem: localProblem)
         profile.hasNoReaders = !context.isWitness && !context.database.hasRecentReaders.isSet
         (profile.rebuildRequest, profile.verification) = (rebuildRequest, differencesText)
+        profile.hasManualFailover = context.settings.failover.mode == .manual
         profile.snapshotCount = context.counters.snapshotReceiveTimes.count
         return profile
     }

@@ -25,6 +25,8 @@ extension NodeDirectory {
         var bootID: String?
         /// A crash may have left the DDL statement after this position applied but unrecorded.
         package var inDoubtDDLAfter: Position?
+        /// The XA transactions about which the database may differ from the log, until a snapshot replaces it.
+        package var inDoubtXIDs: String?
         /// Whether the journal has a `JournalMark` file with its acknowledged position.
         package var hasJournalMark = false
         package var hasMemberList = false
@@ -59,7 +61,7 @@ extension NodeDirectory.State {
         let known = [
             id.map { "id=\($0)" }, bootID.map { "boot=\($0)" }, inDoubtDDLAfter.map { "doubt=\($0)" }, "epoch=\(hardState.epoch)",
             hardState.votedFor.map { "vote=\($0)" }, wasMaster ? "wrote=yes" : nil, sentUnsyncedWrites ? "ahead=yes" : nil,
-            othersMayElect ? "elects=yes" : nil,
+            othersMayElect ? "elects=yes" : nil, inDoubtXIDs.map { "xa=\($0)" },
             inDoubtWritesEnd.map { "unsettled=\($0)" }, hasJournalMark ? "mark=yes" : nil, hasMemberList ? "listed=yes" : nil,
             isRemoved ? "removed=yes" : nil, hasPartialBinlog ? "partial=yes" : nil,
             yieldedToRival ? "gaveway=yes" : nil, inSyncRecord.map { "insync=\($0.text)" }, failoverPausedFor.map { "paused=\($0)" },
@@ -95,6 +97,7 @@ extension NodeDirectory.State {
             uuid: String(uuid), id: try value("id") { NodeID($0) }, role: role, clusterName: String(cluster), bootID: lines["boot"].map { String($0) }
         )
         inDoubtDDLAfter = try position("doubt")
+        inDoubtXIDs = lines["xa"].map { String($0) }
         let voted = try value("vote") { NodeID($0) }
         if let epoch = try value("epoch", { UInt64($0) }) {
             hardState = HardState(epoch: Epoch(rawValue: epoch), votedFor: voted)

@@ -248,6 +248,11 @@ package import SystemIO
         try store { $0.inDoubtDDLAfter = position }
     }
 
+    package func store(inDoubtXIDs: String?) throws(SystemError) {
+        guard state.inDoubtXIDs != inDoubtXIDs else { return }
+        try store { $0.inDoubtXIDs = inDoubtXIDs }
+    }
+
     private static var currentBootID: String? { MachineBoot.id }
 
     private func save() throws(SystemError) { try TextFile.replaceChecksummed(Self.statePath(path), with: state.text) }

@@ -19,6 +19,11 @@ package struct ApplyLimit: Equatable, Sendable {
         return true
     }
 
+    /// Forgets a commit position beyond `position`, because it belonged to a history that the node has given up.
+    package mutating func historyReplaced(after position: Position) {
+        if case .upTo(let old) = commitLimit, old >= position { commitLimit = .upTo(position) }
+    }
+
     /// Limits applying to what is already written. The old leader may have committed without waiting for acks, but the next one may wait.
     package mutating func linkEnded(written: Position) {
         if commitLimit == .all { commitLimit = .upTo(written) }

@@ -1,4 +1,5 @@
 import ClusterModel
+import Consensus
 import DataDirectory
 import EventLoop
 import LocalDatabase
@@ -56,10 +57,10 @@ import SessionRuntime
             + (node.roles.isMaster ? [xaProblem, database.sequenceProblem] : [])
     }
 
-    /// A slave with this problem rebuilds itself. A master has no other copy to take, and serves.
+    /// Only a master that resumed without an election, or is the only voter with data, serves with this problem.
     private var xaProblem: String? {
         guard case .inconsistent(let why) = context.replicationLog.xaRecovery.verdict else { return nil }
-        return "This master may differ from its log: \(why). Run .switchover, and then .rebuild on this node; see Docs/Troubleshooting.md."
+        return "This master may differ from its log: \(why). Do not end them here: run .switchover, after which this node rebuilds itself."
     }
 
     /// Creates the `DatabaseServer`. On failure, it begins to shut the node down with an error and returns false.
@@ -87,6 +88,8 @@ import SessionRuntime
         case .up(let version):
             self.version = version
             driftMonitor.serverStarted()
+            // Without another copy, a restart is the operator's way to end a report. If that cannot be stored, the report stays.
+            if context.membership.configuration.members.count == 1 { try? context.replicationLog.xaRecovery.databaseReconciled() }
             context.replicationLog.xaRecovery.databaseStarted()
             node.clients.databaseStarted()
             connect(to: database.administratorTarget)

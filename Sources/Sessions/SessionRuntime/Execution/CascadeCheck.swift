@@ -24,21 +24,30 @@ struct CascadeCheck {
         }
     }
 
-    private func literal(_ name: [UInt8]) -> String { "CONVERT(\(SQLText.hexLiteral(name, in: connection.charset)) USING utf8mb4)" }
+    /// Returns the name as the server stores it.
+    private func literal(_ name: [UInt8], in charset: String? = nil) -> String {
+        let text: String = "CONVERT(\(SQLText.hexLiteral(name, in: charset ?? connection.charset)) USING utf8mb4)"
+        return "IF(@@lower_case_table_names, LOWER(\(text)), \(text))"
+    }
 
-    private var database: String { table.database.map(literal) ?? "CONVERT(\(SQLText.hexLiteral(connection.database ?? [])) USING utf8mb4)" }
+    private var database: String { table.database.map { literal($0) } ?? literal(connection.database ?? [], in: "utf8mb4") }
 
     private func findComputedIndex(_ done: @escaping (Bool?) -> Void) {
         guard !change.addsComputedIndex, !change.keyedColumns.isEmpty else { return done(change.addsComputedIndex) }
         let sql: String = """
-            SELECT LOWER(COLUMN_NAME), EXTRA LIKE 'VIRTUAL%', CHARACTER_OCTET_LENGTH > 3072 FROM information_schema.COLUMNS \
+            SELECT LOWER(COLUMN_NAME), EXTRA LIKE 'VIRTUAL%', IF(DATA_TYPE REGEXP 'text|blob', \(CascadeChange.keyBytesMax + 1), \
+            IFNULL(CHARACTER_OCTET_LENGTH, \(CascadeChange.scalarBytesMax))) FROM information_schema.COLUMNS \
             WHERE TABLE_SCHEMA = \(database) AND TABLE_NAME = \(literal(table.table))
             """
         catalog.query(sql) { result in
-            let isComputed: ([String?]) -> Bool = { row in
-                row[1] == "1" && change.keyedColumns.contains(row[0] ?? "") || row[2] == "1" && change.uniqueColumns.contains(row[0] ?? "")
+            guard let rows = (try? result.get())?.rows else { return done(nil) }
+            // A name that is missing here belongs to a virtual column, or to one that the statement renames.
+            let sizes: [(String, Int)] = rows.filter { $0[1] == "0" }.map { ($0[0] ?? "", $0[2].flatMap { Int($0) } ?? 0) }
+            let stored: [String: Int] = Dictionary(sizes, uniquingKeysWith: max)
+            let isLong: (CascadeChange.UniqueKey) -> Bool = { key in
+                key.columns.reduce(key.knownBytes) { $0 + (stored[$1] ?? 0) } > CascadeChange.keyBytesMax
             }
-            done((try? result.get())?.rows.contains(where: isComputed))
+            done(change.keyedColumns.contains { stored[$0] == nil } || change.uniqueKeys.contains(where: isLong))
         }
     }
 
@@ -61,8 +70,10 @@ struct CascadeCheck {
         ]
         if change.addsVersioning { selects.append("'versioned', \(own), '', '', 0, 1") }
         if addsComputedIndex { selects.append("'computed', \(own), '', '', 0, 1") }
-        selects += change.links.map { "'link', \(own), \($0.parentDatabase.map(literal) ?? database), \(literal($0.parent)), \($0.rulesDiffer), 1" }
-        return "SELECT " + selects.joined(separator: " UNION SELECT ")
+        selects += change.links.map {
+            "'link', \(own), \($0.parentDatabase.map { literal($0) } ?? database), \(literal($0.parent)), \($0.rulesDiffer), 1"
+        }
+        return "SELECT " + selects.joined(separator: " UNION ALL SELECT ")
     }
 
     private static func graph(_ rows: Rows) -> CascadeGraph {

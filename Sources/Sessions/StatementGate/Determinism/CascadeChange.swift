@@ -8,40 +8,75 @@ package struct CascadeChange: Hashable, Sendable {
         package let rulesDiffer: Bool
     }
 
+    /// A unique key, which the server builds on a computed hash if it is too long for a B-tree.
+    package struct UniqueKey: Hashable, Sendable {
+        /// An upper bound for the parts whose length the statement shows.
+        package var knownBytes: Int = 0
+        /// The other parts, which are whole columns of the existing table.
+        package var columns: [String] = []
+    }
+
+    package static let keyBytesMax: Int = 3072
+    /// No value of a type without a length is larger.
+    package static let scalarBytesMax: Int = 32
+    private static let characterBytesMax: Int = 4
+
     package let links: [Link]
     package let addsVersioning: Bool
     package let addsComputedIndex: Bool
     /// The existing columns of new keys. A key is computed if one of them is virtual.
     package let keyedColumns: [String]
-    /// The existing columns that a new unique key covers in full. That key is computed if one of them is long.
-    package let uniqueColumns: [String]
+    package let uniqueKeys: [UniqueKey]
 
-    /// Returns nil if the statement cannot add to the graph.
+    /// Returns nil if the statement cannot add to the graph. An index counts as computed unless it certainly is not.
     ///
     /// - Parameter keyed: the columns of the keys that the statement defines.
     init?(_ tokens: TokenBuffer, defining columns: [TableColumn], keyed: Set<String>, addsVersioning: Bool) {
-        let unique: Set<String> = Set(tokens.indices.filter { tokens.word($0) == "unique" }.flatMap { Self.uniqueColumns(tokens, after: $0) })
-        let isHash: Bool = tokens.indices.contains { tokens.hasWords("using", "hash", at: $0) } && !unique.isEmpty
         links = tokens.indices.filter { tokens.word($0) == "references" }.compactMap { Self.link(tokens, at: $0 + 1) }
-        self.addsVersioning = addsVersioning || tokens.isSystemVersioned
-        addsComputedIndex =
-            isHash
-            || columns.contains { column in
-                column.isVirtual && (column.isIndexed || keyed.contains(column.name))
-                    || column.isLong && (column.isUnique || unique.contains(column.name))
-            }
+        uniqueKeys = tokens.indices.filter { tokens.word($0) == "unique" }.compactMap { Self.uniqueKey(tokens, after: $0, columns) }
         keyedColumns = keyed.subtracting(columns.map(\.name)).sorted()
-        uniqueColumns = unique.intersection(keyedColumns).sorted()
+        self.addsVersioning = addsVersioning || tokens.isSystemVersioned
+        // InnoDB's dictionary does not know the indexes of a table that is converted from another engine.
+        let isConverted: Bool = tokens.word(0) == "alter" && !links.isEmpty && !tokens.engines(in: tokens.indices).isEmpty
+        addsComputedIndex =
+            isConverted || uniqueKeys.contains { $0.knownBytes > Self.keyBytesMax }
+            || columns.contains { $0.isVirtual && ($0.isIndexed || keyed.contains($0.name)) || $0.isUnique && $0.keyBytes > Self.keyBytesMax }
         if links.isEmpty, !self.addsVersioning, !addsComputedIndex, keyedColumns.isEmpty { return nil }
     }
 
-    private static func uniqueColumns(_ tokens: TokenBuffer, after start: Int) -> [String] {
+    /// Returns the most bytes that a key takes for a whole column whose type begins at the index.
+    static func keyBytes(_ tokens: TokenBuffer, type index: Int) -> Int {
+        let type: String = tokens.word(index)
+        if type.hasSuffix("text") || type.hasSuffix("blob") || ["json", "long", "clob"].contains(type) { return keyBytesMax + 1 }
+        guard type.contains("char") || type.contains("binary") || ["national", "raw"].contains(type) else { return scalarBytesMax }
+        // The name of a type has up to three words, as in NATIONAL CHAR VARYING.
+        let length: Int = (index + 1...index + 3).first { tokens.isCharacter($0, "(") }.flatMap { number(tokens, $0 + 1) } ?? 1
+        return length * (type.contains("binary") ? 1 : characterBytesMax)
+    }
+
+    private static func number(_ tokens: TokenBuffer, _ index: Int) -> Int? {
+        tokens.indices.contains(index) ? UInt32(String(decoding: tokens.elements[index].content, as: UTF8.self)).map(Int.init) : nil
+    }
+
+    private static func uniqueKey(_ tokens: TokenBuffer, after start: Int, _ defined: [TableColumn]) -> UniqueKey? {
         let rest: Range<Int> = start..<tokens.elements.count
         guard let open = rest.first(where: { tokens.isCharacter($0, "(") || tokens.isCharacter($0, ",") }), tokens.isCharacter(open, "(") else {
-            return []
+            return nil
         }
-        let parts: [Range<Int>] = tokens.splitAtCommas(in: open + 1..<max(open + 1, tokens.indexAfterParentheses(open, in: rest) - 1))
-        return parts.filter { !tokens.isCharacter($0.lowerBound + 1, "(") }.map { tokens.name($0.lowerBound).lowercased() }
+        let close: Int = tokens.indexAfterParentheses(open, in: rest)
+        let end: Int = (close..<rest.upperBound).first { tokens.isCharacter($0, ",") || tokens.isCharacter($0, ")") } ?? rest.upperBound
+        let isHash: Bool = (start..<end).contains { tokens.word($0) == "hash" && ["using", "type"].contains(tokens.word($0 - 1)) }
+        var key: UniqueKey = UniqueKey(knownBytes: isHash ? keyBytesMax + 1 : 0)
+        for part in tokens.splitAtCommas(in: open + 1..<max(open + 1, close - 1)) {
+            let name: String = tokens.name(part.lowerBound).lowercased()
+            let prefix: Int? = tokens.isCharacter(part.lowerBound + 1, "(") ? number(tokens, part.lowerBound + 2) : nil
+            if let bytes = prefix.map({ $0 * characterBytesMax }) ?? defined.first(where: { $0.name == name })?.keyBytes {
+                key.knownBytes += bytes
+            } else {
+                key.columns.append(name)
+            }
+        }
+        return key
     }
 
     private static func link(_ tokens: TokenBuffer, at start: Int) -> Link? {

@@ -7,8 +7,7 @@ package struct CascadeGraph: Sendable {
         private let database: String
         private let name: String
 
-        /// Names are compared without case, because `lower_case_table_names` may fold them.
-        package init(_ database: String, _ name: String) { (self.database, self.name) = (database.lowercased(), name.lowercased()) }
+        package init(_ database: String, _ name: String) { (self.database, self.name) = (database, name) }
     }
 
     package var versioned: Set<Table> = []

@@ -22,9 +22,9 @@ package struct TableColumn: Hashable, Sendable {
     let isTimestamp: Bool
     let generation: Generation
     var isIndexed: Bool = false
-    /// Whether the definition declares the column unique, and whether its type is too long for a B-tree. The catalog's rows set neither.
+    /// Whether the definition declares the column unique, and the most bytes that it takes in a key. The catalog's rows set neither.
     private(set) var isUnique: Bool = false
-    private(set) var isLong: Bool = false
+    private(set) var keyBytes: Int = 0
 
     var isVirtual: Bool { if case .expression(_, let isStored) = generation { !isStored } else { false } }
     var isStoredExpression: Bool { if case .expression(_, let isStored) = generation { isStored } else { false } }
@@ -51,10 +51,7 @@ package struct TableColumn: Hashable, Sendable {
         else { return nil }
         // A type may be qualified, as in `mariadb_schema.timestamp`.
         (name, isTimestamp) = (tokens.name(first).lowercased(), tokens.word(first + (tokens.isCharacter(first + 2, ".") ? 3 : 1)) == "timestamp")
-        let type: String = tokens.word(first + 1)
-        let hasLength: Bool = (type == "varchar" || type == "varbinary") && element.count > 3
-        let length: Int? = hasLength ? Int(String(decoding: tokens.elements[first + 3].content, as: UTF8.self)) : nil
-        isLong = type.hasSuffix("text") || type.hasSuffix("blob") || type == "json" || length ?? 0 > (type == "varchar" ? 768 : 3072)
+        keyBytes = CascadeChange.keyBytes(tokens, type: first + 1)
         isUnique = tokens.hasTopLevelWord(["unique"], in: element)
         guard let index = tokens.topLevelIndices(element).first(where: { tokens.word($0) == "as" }) else {
             generation = .none

@@ -6,6 +6,7 @@ package import EventLoop
 import LocalDatabase
 import MariaDBConnector
 import NodeLogging
+package import SystemIO
 
 /// Finds out whether a crash has left InnoDB and the binlog of a private database in disagreement about XA transactions. See `XAHistory`.
 @LoopActor package final class XARecovery {
@@ -20,7 +21,7 @@ import NodeLogging
     private static let queue: DispatchQueue = DispatchQueue(label: "ddbnode.xa-recovery")
     private static let listedMax: Int = 5
 
-    package private(set) var verdict: Verdict = .consistent
+    private var isBinlogAhead: Bool = false
     private let loop: EventLoop
     private let database: LocalDatabase
     private let directory: NodeDirectory
@@ -39,14 +40,22 @@ import NodeLogging
 
     private var isFormerMaster: Bool { directory.state.inDoubtWritesEnd != nil }
 
+    package var verdict: Verdict {
+        guard let listed = directory.state.inDoubtXIDs else { return isBinlogAhead ? .binlogIsAhead : .consistent }
+        return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
+    }
+
     package func databaseStarted() {
         startCount += 1
-        verdict = .consistent
+        isBinlogAhead = false
         isDue = database.isPrivate && (database.server?.startedAfterCrash == true || isFormerMaster)
     }
 
-    /// Call this when the database is known to match the log.
-    package func databaseReconciled() { verdict = .consistent }
+    /// Call this when the database is known to match the log, or is the only copy.
+    package func databaseReconciled() throws(SystemError) {
+        isBinlogAhead = false
+        try directory.store(inDoubtXIDs: nil)
+    }
 
     /// Sets the verdict, once for each start of the database. `done` receives an error message or nil.
     package func check(isMaster: Bool, done: @escaping @LoopActor (String?) -> Void) {
@@ -55,23 +64,19 @@ import NodeLogging
             return compare(done) { [self] history, prepared in
                 // The other nodes have dropped these, so no XA statement would ever end them here.
                 database.xa.rollBackUnlogged(isMaster ? [] : history.emptyTransactions(among: prepared))
-                return Self.verdict(on: history.disagreements(with: prepared))
+                let listed: [String] = history.disagreements(with: prepared).map(\.description).sorted()
+                // The difference is stored, because it outlasts the files that show it.
+                if !listed.isEmpty { try directory.store(inDoubtXIDs: listed.prefix(Self.listedMax).joined(separator: " and ")) }
             }
         }
         database.readPositions { [self] result in
             guard let positions = try? result.get() else { return done("the database's position could not be read") }
             guard positions.appliedAsReplica < positions.binlogEnd else { return done(nil) }
-            compare(done) { $0.isAhead(of: $1, after: positions.appliedAsReplica.sequence) ? .binlogIsAhead : .consistent }
+            compare(done) { [self] in isBinlogAhead = $0.isAhead(of: $1, after: positions.appliedAsReplica.sequence) }
         }
     }
 
-    private static func verdict(on disagreements: Set<XID>) -> Verdict {
-        guard !disagreements.isEmpty else { return .consistent }
-        let listed: String = disagreements.map(\.description).sorted().prefix(listedMax).joined(separator: " and ")
-        return .inconsistent("after a crash, its tables and its binlog may disagree about the XA transactions \(listed)")
-    }
-
-    private func compare(_ done: @escaping @LoopActor (String?) -> Void, _ judge: @escaping @LoopActor (XAHistory, Set<XID>) -> Verdict) {
+    private func compare(_ done: @escaping @LoopActor (String?) -> Void, _ judge: @escaping @LoopActor (XAHistory, Set<XID>) throws -> Void) {
         let start: Int = startCount
         let path: String = binlogDirectory
         let mayHaveHoles: Bool = directory.machineRestarted
@@ -83,7 +88,7 @@ import NodeLogging
                 if case .failure(let error) = history {
                     log.warning("the binlog could not be read, so it explains no prepared XA transaction", ["error": "\(error)"])
                 }
-                verdict = judge((try? history.get()) ?? XAHistory(), prepared)
+                do { try judge((try? history.get()) ?? XAHistory(), prepared) } catch { return done("the node's state can't be stored: \(error)") }
                 isDue = false
                 done(nil)
             }
