@@ -87,6 +87,8 @@ extension WholeClusters {
                 try waitUntil("the slave is master", within: 90) { cluster.leader === cluster.slave(1) }
                 try cluster.slave(2).launch()
                 try requireSame(cluster)
+                // A snapshot that began earlier could withhold the acknowledgement that the takeover needs.
+                #expect(!cluster.master.logText.contains("does not lead yet"))
                 #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "0,1")
             }
         }

@@ -11,11 +11,25 @@ extension SlaveRole: SnapshotJoiner {
     /// Decides whether a snapshot is needed. Call when the master reports its position, or reports that it cannot send the next transaction.
     func considerSnapshot() {
         // A forced snapshot cannot wait for a heartbeat, because the master sends none to a slave whose log diverges from its own.
-        if snapshot.isForced, link.isJoined { return snapshot.beginForcedSnapshot() }
+        if snapshot.isForced, link.isJoined {
+            if !mayBeNeededForTakeover { snapshot.beginForcedSnapshot() }
+            return
+        }
         guard replica.isReconciled, let heartbeat = link.lastHeartbeat, link.hasHeartbeatOnLink else { return }
         let gone: String? = if case .gone(let why) = link.state { why } else { nil }
         snapshot.beginIfNeeded(
             SnapshotPolicy.Inputs(written: journal.writtenPosition, applied: context.appliedPosition.value, master: heartbeat.position, gone: gone))
+    }
+
+    /// An elected node donates only once a majority holds its log. A forced snapshot ends this node's acknowledgements, so it must come later.
+    private var mayBeNeededForTakeover: Bool {
+        switch link.state {
+        case .connecting, .receiving, .away:
+            guard replica.isLogEndKnown else { return false }
+            guard link.hasHeartbeatOnLink, let nodes = link.lastHeartbeat?.nodes else { return true }
+            return nodes.contains { $0.role == .master && ($0.state == .takingOver || $0.state == .applyFailed) }
+        default: return false
+        }
     }
 
     package var isTakingSnapshot: Bool { snapshot.isInProgress }
