@@ -196,7 +196,7 @@ let product: [Target] = [
     module("Sources/MariaDB/BlockingClient", ["CMariaDB", "ClusterModel", "LocalDatabase"]),
     module(
         "Sources/MariaDB/Restore",
-        ["BackupRepository", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate", "SystemIO"]),
+        ["BackupRepository", "BinlogFormat", "BlockingClient", "CSystem", "ClusterModel", "Digests", "MariaDBServer", "StatementGate", "SystemIO"]),
     module(
         "Sources/Storage/BackupRepository", ["BinlogFormat", "BlockingClient", "CCurl", "CZstd", "ClusterModel", "Digests", "NodeConfig", "SystemIO"]),
     module(

@@ -6,7 +6,7 @@ struct RowStatementSplitterTests {
 
     private func split(_ types: [EventType], flags: UInt8 = GTIDEvent.transactionalFlag) -> String {
         let events =
-            [makeGTIDEvent(1, flags: flags), makeEvent(.tableMap, [1]), makeEvent(.tableMap, [2])]
+            [makeGTIDEvent(1, flags: flags), makeEvent(.tableMap, [2, 0, 0, 0, 0, 0]), makeEvent(.tableMap, [1, 0, 0, 0, 0, 0])]
             + types.indices.map { rows(types[$0], isLast: $0 == types.count - 1) }
         var (splitter, text) = (RowStatementSplitter(), "")
         for (index, event) in events.enumerated() {
@@ -14,7 +14,7 @@ struct RowStatementSplitterTests {
                 splitter.forward(bytes, nextType: { EventType(rawValue: events[index + 1][4]) }, crc32) { sent in
                     #expect(verifyChecksum(event: sent, crc32))
                     let type = EventType(rawValue: sent[4])
-                    text += [.tableMap: "m", .writeRowsV1: "W", .updateRowsV1: "U", .deleteRowsV1: "D"][type] ?? ""
+                    text += [.tableMap: "\(sent[19])", .writeRowsV1: "W", .updateRowsV1: "U", .deleteRowsV1: "D"][type] ?? ""
                     if type.carriesRows, sent[25] & 1 != 0 { text += "." }
                 }
             }
@@ -23,9 +23,9 @@ struct RowStatementSplitterTests {
     }
 
     @Test func `every update and delete is in a statement that begins with its own kind`() {
-        #expect(split([.writeRowsV1, .deleteRowsV1, .writeRowsV1, .deleteRowsV1, .updateRowsV1]) == "mmW.mmDWD.mmU.")
-        #expect(split([.updateRowsV1, .writeRowsV1, .updateRowsV1]) == "mmUWU.")
-        #expect(split([.writeRowsV1, .deleteRowsV1], flags: 0) == "mmW.mmD.")
+        #expect(split([.writeRowsV1, .deleteRowsV1, .writeRowsV1, .deleteRowsV1, .updateRowsV1]) == "21W.1D.1W.1D.1U.")
+        #expect(split([.updateRowsV1, .writeRowsV1, .updateRowsV1]) == "21UWU.")
+        #expect(split([.writeRowsV1, .deleteRowsV1], flags: 0) == "21W.1D.")
     }
 
     @Test func `an event is patched alike wherever it is cut into pieces`() {

@@ -110,6 +110,21 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a savepoint after a split statement stops no slave`() throws {
+            let schema = [
+                "CREATE TABLE parent (id INT PRIMARY KEY)", "CREATE TABLE totals (n INT PRIMARY KEY) SELECT 0 AS n",
+                "CREATE TABLE child (p INT, FOREIGN KEY (p) REFERENCES parent (id) ON UPDATE CASCADE)", "CREATE TABLE journal (i INT) ENGINE=Aria",
+                "CREATE TRIGGER noted AFTER UPDATE ON child FOR EACH ROW INSERT INTO journal VALUES (NEW.p)",
+                "CREATE TRIGGER counted AFTER INSERT ON parent FOR EACH ROW UPDATE totals SET n = n + 1",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let driver = try Driver(cluster.master, database: "d")
+                for sql in ["BEGIN", "INSERT INTO parent VALUES (1), (2)", "SAVEPOINT s", "COMMIT"] { try driver.run(sql) }
+                try cluster.requireSameEverywhere()
+                for slave in cluster.slaves { #expect(!slave.logText.contains("error_number=1178")) }
+            }
+        }
+
         @Test func `whichever statement completes a crashing cascade from a versioned table is refused`() throws {
             let schema = [
                 "CREATE TABLE `histö-ry` (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "CREATE TABLE plain (id INT PRIMARY KEY)",

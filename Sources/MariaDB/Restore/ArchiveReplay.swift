@@ -1,6 +1,8 @@
 import BackupRepository
+import BinlogFormat
 import BlockingClient
 import ClusterModel
+import Digests
 import Glibc
 import SystemIO
 
@@ -15,6 +17,9 @@ final class ArchiveReplay {
     private let progress: (String) -> Void
     private var head: [UInt8] = []
     private var buffer: [UInt8] = []
+    private var splitter: RowStatementSplitter = RowStatementSplitter()
+    /// The last event that was read. It waits here, because the splitter needs the type of the next one.
+    private var heldEvent: [UInt8] = []
     private var fileBytes: Int = 0
     /// The time of the last transaction that was replayed.
     private(set) var time: Moment?
@@ -41,9 +46,10 @@ final class ArchiveReplay {
                     guard try plan.includes(gtid, committed: committed) else { return false }
                     time = committed
                 case .event(let event):
-                    buffer += event
-                    if buffer.count >= Self.bufferBytes { try writeBuffer() }
+                    try forwardHeldEvent(before: EventHeader(event)?.type)
+                    heldEvent += event
                 case .end(let gtid):
+                    try forwardHeldEvent(before: nil)
                     reached = Position(gtid)
                     if fileBytes >= Self.roundBytes { try apply(upTo: reached) }
                 }
@@ -55,6 +61,12 @@ final class ArchiveReplay {
         }
         try apply(upTo: reached)
         return reached
+    }
+
+    private func forwardHeldEvent(before next: EventType?) throws(OperationFailure) {
+        heldEvent.withUnsafeBytes { splitter.forward($0, nextType: { next }, Digests.crc32) { buffer += $0 } }
+        heldEvent.removeAll(keepingCapacity: true)
+        if buffer.count >= Self.bufferBytes { try writeBuffer() }
     }
 
     private func writeBuffer() throws(OperationFailure) {

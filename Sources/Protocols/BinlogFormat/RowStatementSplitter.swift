@@ -3,6 +3,9 @@
 /// A replica decides from a statement's first row event which child tables a cascade may change. A later event of another kind crashes it if
 /// a child has an indexed virtual column. Triggers, REPLACE and upserts log such statements. Splitting is safe, because a replica applies
 /// and checks each row alone, so the parts are statements that the master could have logged in the same transaction.
+///
+/// Each row event after a split is a statement with only its own table map. A replica would otherwise open the children of the other mapped
+/// tables too, which the master has not opened, and a later SAVEPOINT fails if one of their triggers uses an Aria table.
 package struct RowStatementSplitter: Sendable {
     /// Sets the end-of-statement flag in a row event that passes in pieces, and replaces its checksum.
     package struct EndPatch: Sendable {
@@ -24,6 +27,7 @@ package struct RowStatementSplitter: Sendable {
     /// The table maps of the current statement, one after another.
     private var maps: [UInt8] = []
     private var firstKind: RowEvent.Kind?
+    private var isSplit: Bool = false
 
     package init() {}
 
@@ -33,37 +37,43 @@ package struct RowStatementSplitter: Sendable {
     package mutating func forward(
         _ event: UnsafeRawBufferPointer, nextType: () -> EventType?, _ checksum: Checksum, send: (UnsafeRawBufferPointer) -> Void
     ) {
-        guard endsStatement(after: event, nextType: nextType) else { return send(event) }
+        guard begin(event, nextType: nextType, send: send) else { return send(event) }
         var (copy, patch) = ([UInt8](event), EndPatch(eventBytes: event.count))
         patch.apply(to: &copy, checksum)
         copy.withUnsafeBytes(send)
-        beginStatement(send)
     }
 
-    /// Takes note of an event, of which only a row event may be incomplete. If it returns true, the caller must apply an `EndPatch` to the
-    /// event, and then call `beginStatement`.
-    package mutating func endsStatement(after event: UnsafeRawBufferPointer, nextType: () -> EventType?) -> Bool {
+    /// Takes note of an event, of which only a row event may be incomplete, and sends what must precede it. If it returns true, the caller
+    /// must apply an `EndPatch` to the event.
+    package mutating func begin(_ event: UnsafeRawBufferPointer, nextType: () -> EventType?, send: (UnsafeRawBufferPointer) -> Void) -> Bool {
         guard let header = EventHeader(event) else { return false }
-        if header.type == .gtid { firstKind = nil }
+        if header.type == .gtid { endStatement() }
         if header.type == .tableMap, event.count == header.eventBytes { maps.append(contentsOf: event) }
         guard let kind = RowEvent.Kind(header.type), event.count > RowEvent.flagsOffset else { return false }
+        if isSplit { sendMap(of: TableMap.tableID(event), send) }
         guard event[RowEvent.flagsOffset] & RowEvent.statementEndFlag == 0 else {
-            maps.removeAll(keepingCapacity: true)
-            firstKind = nil
+            endStatement()
             return false
         }
-        let first = firstKind ?? kind
-        let splits = nextType().flatMap(RowEvent.Kind.init).map { $0 != .write && $0 != first } ?? false
-        firstKind = splits ? nil : first
-        return splits
+        let first: RowEvent.Kind = firstKind ?? kind
+        firstKind = first
+        if !isSplit, let next = nextType().flatMap(RowEvent.Kind.init) { isSplit = next != .write && next != first }
+        return isSplit
     }
 
-    /// Sends the table maps again, because a replica forgets them at the end of a statement.
-    package func beginStatement(_ send: (UnsafeRawBufferPointer) -> Void) {
+    private mutating func endStatement() {
+        maps.removeAll(keepingCapacity: true)
+        firstKind = nil
+        isSplit = false
+    }
+
+    /// Sends a table map again, because a replica forgets them at the end of a statement.
+    private func sendMap(of tableID: UInt64?, _ send: (UnsafeRawBufferPointer) -> Void) {
         maps.withUnsafeBytes { bytes in
             var rest = bytes
             while let header = EventHeader(rest) {
-                send(UnsafeRawBufferPointer(rebasing: rest[..<header.eventBytes]))
+                let map = UnsafeRawBufferPointer(rebasing: rest[..<header.eventBytes])
+                if TableMap.tableID(map) == tableID { return send(map) }
                 rest = UnsafeRawBufferPointer(rebasing: rest[header.eventBytes...])
             }
         }

@@ -196,14 +196,16 @@ package final class JournalReader: @unchecked Sendable {
     }
 
     private func beginLargeEvent(_ header: EventHeader, _ out: inout [UInt8]) {
+        if planner != nil, !isSkippingTransaction {
+            let next = typeOfEvent(at: header.eventBytes)
+            let endsStatement = buffer.withUnsafeBytes { splitter.begin($0, nextType: { next }) { appendEvent($0, &out) } }
+            if endsStatement { endPatch = .init(eventBytes: header.eventBytes) }
+        }
         var packets = StreamingPacketWriter(payloadBytes: header.eventBytes + 1)
         if case .packets = outputFormat, !isSkippingTransaction {
             withUnsafeBytes(of: UInt8(0)) { packets.append($0, sequence: &packetSequence, into: &out) }
         }
         partialEvent = (EventChecksumVerifier(eventBytes: header.eventBytes), packets)
-        guard planner != nil, !isSkippingTransaction else { return }
-        let next = typeOfEvent(at: header.eventBytes)
-        if buffer.withUnsafeBytes({ splitter.endsStatement(after: $0) { next } }) { endPatch = .init(eventBytes: header.eventBytes) }
     }
 
     /// Returns the type of the event at this offset from the buffer's start, even if the buffer ends before it.
@@ -228,7 +230,7 @@ package final class JournalReader: @unchecked Sendable {
             }
         }
         partialEvent = sum.remainingBytes > 0 ? (sum, packets) : nil
-        if partialEvent == nil, endPatch.take() != nil { splitter.beginStatement { appendEvent($0, &out) } }
+        if partialEvent == nil { endPatch = nil }
         return piece.count
     }
 
