@@ -63,6 +63,7 @@ class Change:
             list(pool.map(lambda trial: trial.create_schema(self.old_master), self.trials))
             self.bed.catch_up()
             list(pool.map(Trial.run_until_pause, self.trials))
+        self.bed.require_no_crash()
         require(self.bed.master() is self.old_master, "the master changed by itself")
         with ThreadPoolExecutor(len(self.trials) + 1) as pool:
             change = pool.submit(self.change_master)

@@ -46,10 +46,11 @@ def database_socket(node: Node) -> Path:
 
 
 def crash_report(log: Path) -> str:
-    """The signal and the top of the stack that mariadbd has logged so far, or nothing if it has not crashed."""
+    """The signal, the top of the stack and the statement that mariadbd has logged so far, or nothing if it has not crashed."""
     _, found, rest = (log.read_text(errors="replace") if log.exists() else "").partition("got signal")
     frames = [line.partition("(")[2][:60] for line in rest.splitlines() if "(_Z" in line]
-    return found and f"{found}{rest.splitlines()[0]} {' '.join(frames[:6])}"
+    queries = [line[:300] for line in rest.splitlines() if line.startswith("Query (")]
+    return found and f"{found}{rest.splitlines()[0]} {' '.join(frames[:6] + queries[:1])}"
 
 
 def create(client: Client, database: str, statements: Sequence[str]) -> list[Reply]:
