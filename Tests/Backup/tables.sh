@@ -27,11 +27,12 @@ CREATE DATABASE Shop; USE shop;
 CREATE SEQUENCE s; CREATE TABLE Numbered (id INT PRIMARY KEY DEFAULT NEXTVAL(s), name VARCHAR(9)); INSERT INTO numbered (name) VALUES ('größer');
 CREATE TABLE derived (id INT PRIMARY KEY, hidden INT INVISIBLE DEFAULT 7, twice INT AS (2 * id) STORED, body TEXT, p POINT, FULLTEXT (body), CHECK (id > 0));
 INSERT INTO derived (id, body, p) VALUES (1, 'one', POINT(1, 2));
-SET time_zone = '+05:00';
-CREATE TABLE days (at TIMESTAMP, day DATE AS (DATE(at)) STORED); INSERT INTO days (at) VALUES ('2020-01-02 01:00');
 CREATE TABLE parted (id INT PRIMARY KEY, f FLOAT, b BIT(3)) WITH SYSTEM VERSIONING PARTITION BY HASH (id) PARTITIONS 2;
 INSERT INTO parted VALUES (1, 1.2345678, 5), (2, 0, 0); UPDATE parted SET b = 1 WHERE id = 2;
 SQL
+# The node refuses to create this table, which an earlier release accepted.
+stored 1 shop -e 'CREATE TABLE days (at TIMESTAMP, day DATE AS (DATE(at)) STORED)'
+new -e "SET time_zone = '+05:00'; INSERT INTO shop.days (at) VALUES ('2020-01-02 01:00')"
 # A base backup lacks this row, and the replay must get past its update.
 new -e 'CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; INSERT INTO shop.cache VALUES (1, 1)'
 ddbnode backup create "$node" >/dev/null
