@@ -312,6 +312,10 @@ struct StatementRunner {
         case .failure(let error): handleDatabaseError(statement, error, stream, lease)
         case .success(let result):
             guard let gtid = stream.gtid else {
+                // A connection that broke during the node's own queries took the statement's transaction with it.
+                if !lease.connection.isOpen, result.status?.contains(.inTransaction) == true {
+                    return handleDatabaseError(statement, .closed, stream, lease)
+                }
                 // The session stays on the master until its transaction ends.
                 guard scope.mustQueryReadPosition, !lease.connection.inTransaction else { return handleSuccess(statement, result, stream, lease) }
                 return lease.refreshAppliedPosition { handleSuccess(statement, result, stream, lease) }

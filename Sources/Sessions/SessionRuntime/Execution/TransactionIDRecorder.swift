@@ -189,7 +189,8 @@ struct TransactionIDRecorder {
             }
         }
         if case .failure(let error) = end { return rollBack(error) }
-        guard connection.inTransaction else {
+        // A connection that broke after the statement is in no transaction either. Its COMMIT must fail, because nothing was committed.
+        guard connection.inTransaction || !connection.isOpen else {
             // A routine has ended the transaction.
             outcomes.transactionEnded(on: connection, stream.gtid)
             return finish(end)
