@@ -110,7 +110,7 @@ benchmark() {
 faults() {
     say "== faults"
     DDBNODE=$root/.build/debug/ddbnode CAMPAIGN=$root/.build/debug/campaign scripts/faults.sh --short >.build/test-faults.log || {
-        grep -E '^(seed|round|BROKEN)' .build/test-faults.log | cut -c 1-600 | head -n 16 >&2
+        grep -E '^(seed|round|BROKEN)' .build/test-faults.log | cut -c 1-600 | head -n 16 >&2 || true
         fail "the fault campaign failed; what it printed is in .build/test-faults.log"
     }
     tail -n 12 .build/test-faults.log

@@ -37,11 +37,11 @@ new -e "SET time_zone = '+05:00'; INSERT INTO shop.days (at) VALUES ('2020-01-02
 new -e 'CREATE TABLE shop.cache (id INT PRIMARY KEY, v INT) ENGINE=MEMORY; INSERT INTO shop.cache VALUES (1, 1)'
 ddbnode backup create "$node" >/dev/null
 new -e 'UPDATE shop.cache SET v = 2'
-# A stock replica crashes at this REPLACE, and the replay must not.
+# A stock replica crashes at this upsert, and the replay must not.
 new shop <<'SQL'
 CREATE TABLE parent (id INT PRIMARY KEY, k INT UNIQUE); INSERT INTO parent VALUES (1, 1);
-CREATE TABLE child (p INT, w INT AS (p + 1), KEY (w), FOREIGN KEY (p) REFERENCES parent (id) ON DELETE CASCADE); INSERT INTO child (p) VALUES (1);
-REPLACE INTO parent VALUES (11, 11), (12, 1);
+CREATE TABLE child (p INT, w INT AS (p + 1), KEY (w), FOREIGN KEY (p) REFERENCES parent (id) ON UPDATE CASCADE); INSERT INTO child (p) VALUES (1);
+INSERT INTO parent VALUES (11, 11), (12, 1) ON DUPLICATE KEY UPDATE id = 100;
 SQL
 expect 'base backup of' env DDBNODE_CONFIG=node.json DDBNODE_ROLE=master ddbnode backup list --repository "$DDBNODE_BACKUP_REPOSITORY/"
 contents='SELECT at FROM days; SELECT * FROM numbered;  SELECT id, hidden, twice, body, ST_ASTEXT(p) FROM derived; SELECT id, f + 0e0, b + 0, row_end FROM parted FOR SYSTEM_TIME ALL ORDER BY 1, 3'

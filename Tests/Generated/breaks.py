@@ -24,7 +24,8 @@ def insert(node: Node, autocommit: int, values: "itertools.count[int]", is_over:
             client.rows(f"SET autocommit = {autocommit}")
             while not is_over.is_set():
                 value = next(values)
-                client.rows(f"INSERT INTO t (v) VALUES ({value})")
+                # The server logs a draw from this sequence apart from the transaction.
+                client.rows(f"INSERT INTO t (v, drawn) VALUES ({value}, {'NEXTVAL(s)' if value % 2 else 'NULL'})")
                 if not autocommit:
                     client.rows("COMMIT")
                 acknowledged.add(value)
@@ -36,7 +37,8 @@ def run(binary: str, seed: int) -> str:
     with testbed(binary) as bed, Client(database_socket(bed.master())) as root, ThreadPoolExecutor(6) as pool:
         with connect(bed.master()) as client:
             client.rows("CREATE DATABASE breaks")
-            client.rows("CREATE TABLE breaks.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v BIGINT)")
+            client.rows("CREATE TABLE breaks.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v BIGINT, drawn BIGINT)")
+            client.rows("CREATE SEQUENCE breaks.s NOCACHE")
         bed.catch_up()
         writers = [pool.submit(insert, node, autocommit, values, is_over) for node in bed.nodes for autocommit in (0, 1)]
         deadline = time.monotonic() + SECONDS_MAX

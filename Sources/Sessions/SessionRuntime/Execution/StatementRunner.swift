@@ -311,11 +311,12 @@ struct StatementRunner {
         switch end {
         case .failure(let error): handleDatabaseError(statement, error, stream, lease)
         case .success(let result):
+            // A connection that broke during the node's own queries took the statement's transaction with it. A GTID then covers only
+            // the changes of non-transactional tables and sequences.
+            if !lease.connection.isOpen, result.status?.contains(.inTransaction) == true {
+                return handleDatabaseError(statement, .closed, stream, lease)
+            }
             guard let gtid = stream.gtid else {
-                // A connection that broke during the node's own queries took the statement's transaction with it.
-                if !lease.connection.isOpen, result.status?.contains(.inTransaction) == true {
-                    return handleDatabaseError(statement, .closed, stream, lease)
-                }
                 // The session stays on the master until its transaction ends.
                 guard scope.mustQueryReadPosition, !lease.connection.inTransaction else { return handleSuccess(statement, result, stream, lease) }
                 return lease.refreshAppliedPosition { handleSuccess(statement, result, stream, lease) }
