@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import threading
 import time
+from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 
@@ -13,22 +14,63 @@ from Harness.cluster import Node
 from .client import Client
 from .testbed import connect, database_socket, testbed
 
-KILLS, SECONDS_MAX = 1500, 60
+KILLS, SECONDS_MAX = 3000, 60
+DUPLICATE_KEY = 1062
+SCHEMA = [
+    "CREATE DATABASE breaks",
+    "CREATE TABLE breaks.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v BIGINT, drawn BIGINT)",
+    "CREATE TABLE breaks.aria (id BIGINT AUTO_INCREMENT PRIMARY KEY, v BIGINT) ENGINE=Aria",
+    "CREATE TABLE breaks.taken (id INT PRIMARY KEY) SELECT 1 AS id",
+    "CREATE SEQUENCE breaks.s NOCACHE",
+    "CREATE PROCEDURE breaks.store(n BIGINT) INSERT INTO breaks.t (v) VALUES (n)",
+]
 
 
-def insert(node: Node, autocommit: int, values: "itertools.count[int]", is_over: threading.Event) -> set[int]:
-    """Returns the values whose commit was acknowledged."""
-    acknowledged = set()
+def text(client: Client, value: int) -> None:
+    # The server logs a draw from this sequence apart from the transaction.
+    client.rows(f"INSERT INTO t (v, drawn) VALUES ({value}, {'NEXTVAL(s)' if value % 2 else 'NULL'})")
+
+
+def prepared(client: Client, value: int) -> None:
+    require(not (reply := client.execute("INSERT INTO t (v) VALUES (?)", [value])).error, str(reply))
+
+
+def procedure(client: Client, value: int) -> None:
+    client.rows(f"CALL store({value})")
+
+
+def non_transactional(client: Client, value: int) -> None:
+    client.rows(f"INSERT INTO aria (v) VALUES ({value})")
+
+
+def explicit(client: Client, value: int) -> None:
+    for sql in ("BEGIN", f"INSERT INTO t (v) VALUES ({value})", "COMMIT"):
+        client.rows(sql)
+
+
+def failing_text(client: Client, value: int) -> None:
+    """One request opens a transaction and then fails. The error does not say that the transaction is open."""
+    reply = client.run(f"BEGIN; INSERT INTO t (v) VALUES ({value}); INSERT INTO taken VALUES (1)")
+    require(reply.error == DUPLICATE_KEY, str(reply))
+    client.rows("COMMIT")
+
+
+FORMS: list[Callable[[Client, int], None]] = [text, text, prepared, procedure, non_transactional, explicit, failing_text]
+
+
+def insert(node: Node, autocommit: int, values: "itertools.count[int]", is_over: threading.Event) -> dict[int, str]:
+    """Returns the values whose commit was acknowledged, each with the way in which it was written. A session keeps to one way."""
+    acknowledged, forms = {}, itertools.cycle(FORMS)
     while not is_over.is_set():
+        form = next(forms)
         with contextlib.suppress(CheckError, OSError), connect(node, "breaks") as client:
+            client.allow_multiple_statements()
             client.rows(f"SET autocommit = {autocommit}")
-            while not is_over.is_set():
-                value = next(values)
-                # The server logs a draw from this sequence apart from the transaction.
-                client.rows(f"INSERT INTO t (v, drawn) VALUES ({value}, {'NEXTVAL(s)' if value % 2 else 'NULL'})")
+            for value in itertools.islice(values, 20):
+                form(client, value)
                 if not autocommit:
                     client.rows("COMMIT")
-                acknowledged.add(value)
+                acknowledged[value] = f"{form.__name__} with autocommit={autocommit} on node {node.number}"
     return acknowledged
 
 
@@ -36,9 +78,8 @@ def run(binary: str, seed: int) -> str:
     dice, values, is_over, kills = Random(f"breaks {seed}"), itertools.count(1), threading.Event(), 0
     with testbed(binary) as bed, Client(database_socket(bed.master())) as root, ThreadPoolExecutor(6) as pool:
         with connect(bed.master()) as client:
-            client.rows("CREATE DATABASE breaks")
-            client.rows("CREATE TABLE breaks.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v BIGINT, drawn BIGINT)")
-            client.rows("CREATE SEQUENCE breaks.s NOCACHE")
+            for sql in SCHEMA:
+                client.rows(sql)
         bed.catch_up()
         writers = [pool.submit(insert, node, autocommit, values, is_over) for node in bed.nodes for autocommit in (0, 1)]
         deadline = time.monotonic() + SECONDS_MAX
@@ -49,9 +90,11 @@ def run(binary: str, seed: int) -> str:
                 time.sleep(dice.uniform(0.01, 0.05))
         finally:
             is_over.set()
-        acknowledged = {value for writer in writers for value in writer.result()}
-        stored = [int(row[0] or 0) for row in root.rows("SELECT v FROM breaks.t")]
-    require(kills and acknowledged, f"{kills} connections were killed and {len(acknowledged)} writes were acknowledged")
-    require(not (lost := acknowledged - set(stored)), f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost")
+        acknowledged = {value: way for writer in writers for value, way in writer.result().items()}
+        stored = [int(row[0] or 0) for row in root.rows("SELECT v FROM breaks.t UNION ALL SELECT v FROM breaks.aria")]
+    lost = sorted(acknowledged[value] for value in acknowledged.keys() - set(stored))
+    require(not lost, f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost: {', '.join(dict.fromkeys(lost))}")
     require(len(stored) == len(set(stored)), "a write is stored twice")
+    unused = {form.__name__ for form in FORMS} - {way.split()[0] for way in acknowledged.values()}
+    require(kills and not unused, f"{kills} connections were killed, and these forms had no acknowledged write: {sorted(unused)}")
     return f"all {len(acknowledged)} acknowledged writes survived {kills} killed connections"

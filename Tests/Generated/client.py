@@ -133,6 +133,11 @@ class Client:
     def ping(self) -> Reply:
         return self.request(b"\x0e")
 
+    def allow_multiple_statements(self) -> None:
+        """Sends COM_SET_OPTION, whose reply is an EOF packet."""
+        self.send(b"\x1b\0\0", 0)
+        require(self.receive()[0] == 254, "the server refused several statements in a request")
+
     def prepare(self, sql: str) -> Reply:
         try:
             self.send(b"\x16" + sql.encode(), 0)

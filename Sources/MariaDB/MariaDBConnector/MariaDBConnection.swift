@@ -40,7 +40,8 @@ package final class MariaDBConnection: ChannelHandler {
     package internal(set) var isReadingFile = false
     /// Whether the client has disconnected. A statement that then requests a file would wait forever, so it is aborted.
     package var isClientGone = false
-    private var status: ServerStatus
+    /// What the server last reported. It stays when the connection closes, and so tells what was lost.
+    package private(set) var status: ServerStatus
     private var isPaused = false
     private var isDelivering = false
 

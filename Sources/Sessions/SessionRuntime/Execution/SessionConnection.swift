@@ -94,14 +94,13 @@ final class SessionConnection {
         scope.localState.statementEnded()
         scope.localState.database = connection.database
         connection.lastSessionID = scope.identity.clientNumber
-        guard connection.isOpen else {
-            // A closed connection with state stays pinned, so that the next statement reports the loss.
-            return scope.localPins.isEmpty ? discardWithSessionState(connection) : (pinnedConnection = connection)
-        }
+        // A connection that broke during the node's own queries is treated as if it had broken just after them. If it held state, it stays
+        // pinned, so that the next statement reports the loss.
         scope.localState.recordServerStatus(
-            inTransaction: connection.inTransaction, autocommit: connection.autocommit, hasCursors: connection.hasOpenCursors,
-            writes: connection.transactionWrites)
+            inTransaction: connection.status.contains(.inTransaction), autocommit: connection.status.contains(.autocommit),
+            hasCursors: connection.hasOpenCursors, writes: connection.transactionWrites)
         guard scope.localPins.isEmpty else { return pinnedConnection = connection }
+        guard connection.isOpen else { return discardWithSessionState(connection) }
         (pinnedConnection, lastPooledConnectionID) = (nil, connection.connectionID)
         connection.closeCursors()
         connection.isReserved = scope.state.isDriverClient || hasReadDiagnostics
