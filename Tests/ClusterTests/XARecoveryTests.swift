@@ -93,6 +93,33 @@ extension WholeClusters {
             }
         }
 
+        @Test func `such a master helps to elect another if its donor dies during the snapshot`() throws {
+            try run(timeoutMs: 5000) { cluster in
+                nonisolated(unsafe) let driver = try branch(cluster.master, 1)
+                for slave in cluster.slaves { try slave.hold() }
+                let client = Background { _ = try? driver.run("XA COMMIT 'x1' ONE PHASE") }
+                try waitUntilCommitWaits(on: cluster.master)
+                try cluster.master.killDatabase()
+                cluster.master.kill()
+                for slave in cluster.slaves { slave.signal(SIGCONT) }
+                try client.value()
+                nonisolated(unsafe) let donor = try cluster.waitForLeader()
+                let survivor = donor === cluster.slave(1) ? cluster.slave(2) : cluster.slave(1)
+                // The snapshot waits for this backup lock.
+                let blocker = Background { _ = try? donor.root("BACKUP STAGE START; DO SLEEP(100)") }
+                try waitUntil("backups are blocked") { try donor.root("SHOW PROCESSLIST").contains("User sleep") }
+                try cluster.master.launch()
+                try waitUntil("the snapshot has begun", within: 90) { cluster.master.logText.contains("taking a snapshot") }
+                try donor.killDatabase()
+                donor.kill()
+                try blocker.value()
+                try waitUntil("the survivor is master", within: 90) { cluster.leader === survivor }
+                try Driver(survivor).run("INSERT INTO d.t VALUES (2)")
+                try donor.launch()
+                try requireSame(cluster)
+            }
+        }
+
         @Test(arguments: ["XA PREPARE 'x1'", "XA COMMIT 'x1'"]) func `a slave applies an XA statement that only its binlog has`(last: String) throws {
             try run { cluster in
                 let (slave, driver) = (cluster.slave(1), try branch(cluster.master, 1))
