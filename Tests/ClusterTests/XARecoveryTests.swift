@@ -27,6 +27,8 @@ extension WholeClusters {
             try waitUntil("all is well", within: 90) { cluster.nodes.allSatisfy { $0.health?.hasPrefix("All is well") == true } }
             try cluster.requireSameEverywhere()
             #expect(Set(try cluster.nodes.map { try $0.root("XA RECOVER") }).count == 1)
+            // Two preparations of a rebuilt database at once can cause this false report.
+            #expect(!cluster.nodes.contains { $0.logText.contains("the accounts of the node were changed") })
         }
 
         /// The database's commits wait after the binlog has them, and before InnoDB does.

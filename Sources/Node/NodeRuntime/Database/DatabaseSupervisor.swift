@@ -40,6 +40,7 @@ import SessionRuntime
     private var blockedSinceMs = EventLoop.nowMs()
     /// Set if the account of an external database may not create the node's own tables.
     private var ownTablesProblem: String?
+    private var retryTimer: TimerID?
 
     init(_ node: Node) {
         (self.node, context, driftMonitor, tableCheck) = (
@@ -139,6 +140,8 @@ import SessionRuntime
     func roleChanged() { if database.isUp, !isServing { checkServer() } }
 
     private func checkServer() {
+        // A retry from before a restart would run beside this preparation, and could record the accounts while this one changes them.
+        context.loop.cancel(retryTimer.take())
         database.readServerSupport { [self] result in
             let server: ServerSupport
             do { server = try result.get() } catch { return retryPreparation("\(error)") }
@@ -224,7 +227,8 @@ import SessionRuntime
 
     private func retryPreparation(_ reason: String) {
         context.log.warning("the database could not be prepared; trying again", ["why": reason])
-        context.loop.after(milliseconds: Self.retryMs) { [self] in if !context.isStopping { roleChanged() } }
+        context.loop.cancel(retryTimer)
+        retryTimer = context.loop.after(milliseconds: Self.retryMs) { [self] in if !context.isStopping { roleChanged() } }
     }
 
     // MARK: Serving
