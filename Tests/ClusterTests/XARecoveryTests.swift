@@ -36,6 +36,17 @@ extension WholeClusters {
             try waitUntil("the commit waits") { try node.root("SHOW PROCESSLIST").contains("semi-sync ACK") }
         }
 
+        private func killMaster(of cluster: Cluster, during sql: String, in session: Driver) throws {
+            nonisolated(unsafe) let driver = session
+            for slave in cluster.slaves { try slave.hold() }
+            let client = Background { _ = try? driver.run(sql) }
+            try waitUntilCommitWaits(on: cluster.master)
+            try cluster.master.killDatabase()
+            cluster.master.kill()
+            for slave in cluster.slaves { slave.signal(SIGCONT) }
+            try client.value()
+        }
+
         @Test func `acknowledged outcomes survive the kill of a master, which needs no rebuild`() throws {
             try run(onDisk: true) { cluster in
                 let empty = try Driver(cluster.master, database: "d")
@@ -61,15 +72,9 @@ extension WholeClusters {
         func `a master that is killed within an XA statement rejoins with the cluster's outcome`(last: String) throws {
             // The master must not step down by itself while its slaves are held.
             try run(timeoutMs: 5000) { cluster in
-                nonisolated(unsafe) let driver = try branch(cluster.master, 1)
+                let driver = try branch(cluster.master, 1)
                 if last == "XA COMMIT 'x1'" { try driver.run("XA PREPARE 'x1'") }
-                for slave in cluster.slaves { try slave.hold() }
-                let client = Background { _ = try? driver.run(last) }
-                try waitUntilCommitWaits(on: cluster.master)
-                try cluster.master.killDatabase()
-                cluster.master.kill()
-                for slave in cluster.slaves { slave.signal(SIGCONT) }
-                try client.value()
+                try killMaster(of: cluster, during: last, in: driver)
                 _ = try cluster.waitForLeader()
                 try cluster.master.launch()
                 try requireSame(cluster)
@@ -97,14 +102,7 @@ extension WholeClusters {
 
         @Test func `such a master helps to elect another if its donor dies during the snapshot`() throws {
             try run(timeoutMs: 5000) { cluster in
-                nonisolated(unsafe) let driver = try branch(cluster.master, 1)
-                for slave in cluster.slaves { try slave.hold() }
-                let client = Background { _ = try? driver.run("XA COMMIT 'x1' ONE PHASE") }
-                try waitUntilCommitWaits(on: cluster.master)
-                try cluster.master.killDatabase()
-                cluster.master.kill()
-                for slave in cluster.slaves { slave.signal(SIGCONT) }
-                try client.value()
+                try killMaster(of: cluster, during: "XA COMMIT 'x1' ONE PHASE", in: branch(cluster.master, 1))
                 nonisolated(unsafe) let donor = try cluster.waitForLeader()
                 let survivor = donor === cluster.slave(1) ? cluster.slave(2) : cluster.slave(1)
                 // The snapshot waits for this backup lock.

@@ -40,7 +40,7 @@ package final class MariaDBConnection: ChannelHandler {
     package internal(set) var isReadingFile = false
     /// Whether the client has disconnected. A statement that then requests a file would wait forever, so it is aborted.
     package var isClientGone = false
-    /// What the server last reported. It stays when the connection closes, and so tells what was lost.
+    /// The status flags of the last reply. They remain after the connection closes, so they show whether a transaction was lost.
     package private(set) var status: ServerStatus
     private var isPaused = false
     private var isDelivering = false
