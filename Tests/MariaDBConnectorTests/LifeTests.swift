@@ -48,6 +48,21 @@ import Testing
         silent.close()
     }
 
+    @Test func `a refusal is reported even if the server has closed the connection before the login could write`() async throws {
+        let directory = try TestDirectory()
+        let refusing = try SilentServer(path: directory.path + "/s")
+        defer { refusing.close() }
+        var target = server.target(DatabaseAccount(user: "test", passwordHash: [UInt8](repeating: 1, count: 20), host: "10.1.2.3"))
+        target.endpoint = .socket(directory.path + "/s")
+        target.acceptsProxyHeader = true
+        let result: Result<MariaDBConnection, DatabaseError> = try await answer("the refusal") { [target] loop, done in
+            MariaDBConnection.open(loop, target) { done($0) }
+            refusing.turnAway(with: [5, 0, 0, 0, 0xff, 0x6a, 0x04] + Array("no".utf8))
+        }
+        guard case .failure(let error) = result else { throw Unexpected() }
+        #expect(error.number == 1130)
+    }
+
     @Test func `a host that does not answer at all is given up in time, and leaves nothing open`() async throws {
         let full = try SilentServer.full()
         let before = ProcessFacts.openDescriptors

@@ -52,5 +52,12 @@ struct SilentServer: Sendable {
         if failed != 0 { throw SystemError("listen") }
     }
 
+    /// Accepts a waiting connection, sends `bytes` and closes it.
+    func turnAway(with bytes: [UInt8]) {
+        let connection = accept(descriptors[descriptors.count - 1], nil, nil)
+        write(connection, bytes, bytes.count)
+        Glibc.close(connection)
+    }
+
     func close() { for descriptor in descriptors { Glibc.close(descriptor) } }
 }

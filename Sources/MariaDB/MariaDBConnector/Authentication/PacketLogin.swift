@@ -59,7 +59,6 @@ final class PacketLogin: ChannelHandler {
         let channel = Channel(loop, descriptor)
         do throws(SystemError) { try channel.start(self) } catch { return finish(.failure(.socketWatchFailed(error.description))) }
         self.channel = channel
-        if let header = target.proxyHeader { channel.write(header) }
     }
 
     // MARK: Server packets
@@ -75,7 +74,7 @@ final class PacketLogin: ChannelHandler {
 
     private func perform(_ action: LoginExchange.Action) {
         switch action {
-        case .send(let bytes): channel?.write(bytes)
+        case .send(let bytes): answerGreeting(bytes)
         case .upgradeToTLS(let tlsRequest, let bytes): startTLS(after: tlsRequest, bytes)
         case .authChallenge(let question): answerChallenge(question)
         case .accepted(let status): finishAcceptedLogin(status)
@@ -84,9 +83,13 @@ final class PacketLogin: ChannelHandler {
         }
     }
 
+    /// The PROXY header goes in one write with the answer. The server may refuse the header's address and close the connection, and a later
+    /// write would then fail before the refusal is read.
+    private func answerGreeting(_ bytes: [UInt8]) { channel?.write((target.proxyHeader ?? []) + bytes) }
+
     private func startTLS(after tlsRequest: [UInt8], _ bytes: [UInt8]) {
         guard let agreement = target.account.negotiatedTLS, let secure = target.tlsTransportFactory else { return finish(.failure(.malformedReply)) }
-        channel?.write(tlsRequest)
+        answerGreeting(tlsRequest)
         do throws(TransportError) { channel?.startTLS(by: try secure(agreement)) } catch { return finish(.failure(.tlsFailed("\(error)"))) }
         channel?.write(bytes)
     }
