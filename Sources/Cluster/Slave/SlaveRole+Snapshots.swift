@@ -27,7 +27,7 @@ extension SlaveRole: SnapshotJoiner {
         case .connecting, .receiving, .away:
             guard replica.isLogEndKnown else { return false }
             guard link.hasHeartbeatOnLink, let nodes = link.lastHeartbeat?.nodes else { return true }
-            return nodes.contains { $0.role == .master && ($0.state == .takingOver || $0.state == .applyFailed) }
+            return nodes.contains(where: \.isInTakeover)
         default: return false
         }
     }

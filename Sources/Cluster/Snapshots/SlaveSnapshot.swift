@@ -259,7 +259,7 @@ import SystemIO
         auditTrail.recordFailedAttempt(why, retryMs: backoffMs)
         state = .pausing(why: why)
         // An elected node donates only once a majority holds its log, and it may need this node's acknowledgement for that.
-        if isForced, slave.isLogEndKnown, slave.knownNodes.contains(where: { $0.role == .master && $0.state == .takingOver }) { slave.resumeLink() }
+        if isForced, slave.isLogEndKnown, slave.knownNodes.contains(where: \.isInTakeover) { slave.resumeLink() }
         retryTimer = context.loop.after(milliseconds: backoffMs) { [weak self] in self?.start(nil) }
         backoffMs = min(backoffMs * 2, Self.backoffMsMax)
     }

@@ -21,6 +21,9 @@ package struct NodeStatus: Hashable, Sendable {
         return lagMs.flatMap { $0 > Self.healthyLagMsMax ? "Node \(id) at \(address) is \($0 / 1000) s behind." : nil }
     }
 
+    /// Whether the node was elected and does not serve yet. It may be waiting for a majority to hold its log.
+    package var isInTakeover: Bool { role == .master && (state == .takingOver || state == .applyFailed) }
+
     package init(
         id: NodeID, role: NodeKind, address: String, state: MemberState, received: Position, applied: Position, lagMs: Int?, lastSeenMs: Int?
     ) {
