@@ -41,6 +41,7 @@ import SessionRuntime
     /// Set if the account of an external database may not create the node's own tables.
     private var ownTablesProblem: String?
     private var retryTimer: TimerID?
+    private var preparationCount: Int = 0
 
     init(_ node: Node) {
         (self.node, context, driftMonitor, tableCheck) = (
@@ -139,17 +140,25 @@ import SessionRuntime
     /// Prepares the database again if it was being prepared for the previous role.
     func roleChanged() { if database.isUp, !isServing { checkServer() } }
 
+    /// Wraps the next step of the current preparation, so that it is dropped once a later preparation has begun. Of two preparations at once,
+    /// one could record the accounts while the other changes them.
+    private func nextStep<each Value>(_ step: @escaping @LoopActor (repeat each Value) -> Void) -> @LoopActor (repeat each Value) -> Void {
+        let preparation: Int = preparationCount
+        return { [self] (value: repeat each Value) in if preparation == preparationCount { step(repeat each value) } }
+    }
+
     private func checkServer() {
-        // A retry from before a restart would run beside this preparation, and could record the accounts while this one changes them.
+        preparationCount += 1
         context.loop.cancel(retryTimer.take())
-        database.readServerSupport { [self] result in
-            let server: ServerSupport
-            do { server = try result.get() } catch { return retryPreparation("\(error)") }
-            if let refusal = server.unsupportedReason { return node.fail(refusal) }
-            if let warning = server.untestedVersionWarning, context.clusterWideServerSettings.isEmpty { context.log.warning(warning) }
-            context.clusterWideServerSettings = server.settingsThatMustMatch(isPrivate: database.isPrivate)
-            if database.isPrivate { readSessionDefaults() } else { checkExternalDatabase(server) }
-        }
+        database.readServerSupport(
+            nextStep { [self] result in
+                let server: ServerSupport
+                do { server = try result.get() } catch { return retryPreparation("\(error)") }
+                if let refusal = server.unsupportedReason { return node.fail(refusal) }
+                if let warning = server.untestedVersionWarning, context.clusterWideServerSettings.isEmpty { context.log.warning(warning) }
+                context.clusterWideServerSettings = server.settingsThatMustMatch(isPrivate: database.isPrivate)
+                if database.isPrivate { readSessionDefaults() } else { checkExternalDatabase(server) }
+            })
     }
 
     private func checkExternalDatabase(_ server: ServerSupport) {
@@ -157,34 +166,39 @@ import SessionRuntime
             return node.fail(
                 "a slave's external database replicates from the node over loopback, so it must run on the same machine; it is at \(host)")
         }
-        ExternalCheck(database, server, role: role).run { [self] problems in
-            guard problems.isEmpty else {
-                return node.fail("the external database is not fit for a \(role.rawValue):" + problems.map { "\n  - \($0)" }.joined())
-            }
-            database.detectProxyProtocol(readSessionDefaults)
-        }
+        ExternalCheck(database, server, role: role).run(
+            done: nextStep { [self] problems in
+                guard problems.isEmpty else {
+                    return node.fail("the external database is not fit for a \(role.rawValue):" + problems.map { "\n  - \($0)" }.joined())
+                }
+                database.detectProxyProtocol(nextStep(readSessionDefaults))
+            })
     }
 
     private func readSessionDefaults() {
-        clusterSettings.applyAtStart { [self] error in
-            if let error { return retryPreparation("the cluster settings can't be read: \(error)") }
-            node.importKeeper.readPhase()
-            node.clients.loadDefaults { [self] error in if let error { retryPreparation("\(error)") } else { createOwnTables() } }
-        }
+        clusterSettings.applyAtStart(
+            nextStep { [self] error in
+                if let error { return retryPreparation("the cluster settings can't be read: \(error)") }
+                node.importKeeper.readPhase()
+                node.clients.loadDefaults(nextStep { [self] error in if let error { retryPreparation("\(error)") } else { createOwnTables() } })
+            })
     }
 
     private func createOwnTables() {
-        database.accounts.createNodeTables(opensMemoryTables: role != .master) { [self] result in
-            ownTablesProblem = nil
-            switch result {
-            case .failure(let error) where error.isAccessDenied && !database.isPrivate: continueWithoutOwnTables(error)
-            case .failure(let error): retryPreparation("the node's own tables can't be created: \(error)")
-            case .success:
-                driftMonitor.recordAccountsFingerprint { [self] error in
-                    if let error { retryPreparation("the node's own accounts can't be read: \(error)") } else { checkExistingData() }
+        database.accounts.createNodeTables(
+            opensMemoryTables: role != .master,
+            done: nextStep { [self] result in
+                ownTablesProblem = nil
+                switch result {
+                case .failure(let error) where error.isAccessDenied && !database.isPrivate: continueWithoutOwnTables(error)
+                case .failure(let error): retryPreparation("the node's own tables can't be created: \(error)")
+                case .success:
+                    driftMonitor.recordAccountsFingerprint(
+                        nextStep { [self] error in
+                            if let error { retryPreparation("the node's own accounts can't be read: \(error)") } else { checkExistingData() }
+                        })
                 }
-            }
-        }
+            })
     }
 
     /// A master needs its own tables only for transaction IDs. A slave needs them to apply the log.
@@ -201,18 +215,23 @@ import SessionRuntime
             role == .master
             ? .master(serverID: node.roles.serverID, epoch: node.elections.epoch)
             : .slave(journalEnd: context.replicationLog.journal?.writtenPosition ?? .start)
-        ExistingDataCheck(context: context, use: use) { [self] outcome in
-            switch outcome {
-            case .ready(let position):
-                context.replicationLog.xaRecovery.check(isMaster: role == .master) { [self] problem in
-                    if let problem { return retryPreparation(problem) }
-                    guard role == .master else { return handToRole(at: position) }
-                    SequenceRepair(database, context.log).run { [self] in handToRole(at: position) }
+        ExistingDataCheck(
+            context: context, use: use,
+            done: nextStep { [self] outcome in
+                switch outcome {
+                case .ready(let position):
+                    context.replicationLog.xaRecovery.check(
+                        isMaster: role == .master,
+                        done: nextStep { [self] problem in
+                            if let problem { return retryPreparation(problem) }
+                            guard role == .master else { return handToRole(at: position) }
+                            SequenceRepair(database, context.log).run(nextStep { [self] in handToRole(at: position) })
+                        })
+                case .retry(let reason): retryPreparation(reason)
+                case .refused(let reason): node.fail(reason)
                 }
-            case .retry(let reason): retryPreparation(reason)
-            case .refused(let reason): node.fail(reason)
             }
-        }.run()
+        ).run()
     }
 
     private func handToRole(at position: Position) {
