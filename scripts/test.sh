@@ -258,5 +258,7 @@ leave_running 0
 wait
 # These run alone, because they measure times or use all cores.
 for name in backup migration deployment watching fuzz; do if wants $name; then begin $name; leave_running 0; fi; done
+# The failures are repeated, because the output of other tiers has buried them.
+for name in "${failed[@]}"; do grep -s -m 8 -A 3 '^✘' ".build/test-$name.log" | cut -c 1-600 >&2 || true; done
 [ ${#failed[@]} -eq 0 ] || fail "failed: ${failed[*]}"
 say "== passed: ${passed[*]}"
