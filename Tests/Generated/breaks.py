@@ -74,14 +74,29 @@ def insert(node: Node, autocommit: int, values: "itertools.count[int]", is_over:
     return acknowledged
 
 
+def insert_with_ids(node: Node, values: "itertools.count[int]", is_over: threading.Event) -> dict[int, str]:
+    """A client of the text protocol repeats each write under one transaction ID until it is acknowledged."""
+    acknowledged, value = {}, next(values)
+    while not is_over.is_set():
+        write = f"INSERT INTO t (v) VALUES ({value})"
+        try:
+            node.run("USE breaks", f".id write-{value}", *([write] if value % 2 else ["BEGIN", write, "COMMIT"]))
+        except (CheckError, OSError) as error:
+            if "ID-COMMITTED" not in str(error):
+                continue
+        acknowledged[value], value = f"with_id on node {node.number}", next(values)
+    return acknowledged
+
+
 def run(binary: str, seed: int) -> str:
     dice, values, is_over, kills = Random(f"breaks {seed}"), itertools.count(1), threading.Event(), 0
-    with testbed(binary) as bed, Client(database_socket(bed.master())) as root, ThreadPoolExecutor(6) as pool:
+    with testbed(binary) as bed, Client(database_socket(bed.master())) as root, ThreadPoolExecutor(9) as pool:
         with connect(bed.master()) as client:
             for sql in SCHEMA:
                 client.rows(sql)
         bed.catch_up()
         writers = [pool.submit(insert, node, autocommit, values, is_over) for node in bed.nodes for autocommit in (0, 1)]
+        writers += [pool.submit(insert_with_ids, node, values, is_over) for node in bed.nodes]
         deadline = time.monotonic() + SECONDS_MAX
         try:
             while kills < KILLS and time.monotonic() < deadline:
@@ -95,6 +110,6 @@ def run(binary: str, seed: int) -> str:
     lost = sorted(acknowledged[value] for value in acknowledged.keys() - set(stored))
     require(not lost, f"{len(lost)} of {len(acknowledged)} acknowledged writes are lost: {', '.join(dict.fromkeys(lost))}")
     require(len(stored) == len(set(stored)), "a write is stored twice")
-    unused = {form.__name__ for form in FORMS} - {way.split()[0] for way in acknowledged.values()}
+    unused = {"with_id", *(form.__name__ for form in FORMS)} - {way.split()[0] for way in acknowledged.values()}
     require(kills and not unused, f"{kills} connections were killed, and these forms had no acknowledged write: {sorted(unused)}")
     return f"all {len(acknowledged)} acknowledged writes survived {kills} killed connections"
