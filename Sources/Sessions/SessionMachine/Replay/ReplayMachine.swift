@@ -127,6 +127,7 @@ package struct ReplayMachine {
         guard record != nil, let request else { return }
         guard state.hasReplayableTransaction else { return record = nil }
         guard hasExecuted, !request.form.isPreparation, let kind = classification else { return }
+        record?.lastInsertID = state.local.lastInsertID
         var values = values
         if kind.rowChange == .insert, !kind.sessionFacts.contains(.setsLastInsertID) {
             // A result set has no insert ID.
@@ -173,7 +174,7 @@ package struct ReplayMachine {
     }
 
     private mutating func fail() -> [Action] {
-        let rewind = record.take().map { [Action.rewind($0.checkpoint)] } ?? []
+        let rewind = record.take().map { [Action.rewind($0.stateAfterRollback)] } ?? []
         return rewind + [.abandon(.replayFailed), .recordResult(isCompleted: false)] + resume(isRepetition: false)
     }
 

@@ -5,6 +5,6 @@ package struct SessionCheckpoint: Equatable {
     let settings: SessionSettings
     let isAutocommitOff: Bool
     let database: [UInt8]?
-    let lastInsertID: UInt64
+    var lastInsertID: UInt64
     let lexicalMode: LexicalMode
 }

@@ -35,13 +35,26 @@ package struct TransactionRecord {
     let checkpoint: SessionCheckpoint
     /// The value of `NodeConditions.masterGeneration` when the transaction began on its current master.
     var masterGeneration: Int
+    /// The session's LAST_INSERT_ID() after the last recorded statement.
+    var lastInsertID: UInt64
     private(set) var entries: [Entry] = []
     /// It is false only if the server has reported that the transaction wrote nothing.
     private(set) var mayHaveWritten: Bool = false
     private var hasBeginStatement = false
     private var byteCount = 0
 
-    init(_ checkpoint: SessionCheckpoint, masterGeneration: Int) { (self.checkpoint, self.masterGeneration) = (checkpoint, masterGeneration) }
+    init(_ checkpoint: SessionCheckpoint, masterGeneration: Int) {
+        self.checkpoint = checkpoint
+        self.masterGeneration = masterGeneration
+        lastInsertID = checkpoint.lastInsertID
+    }
+
+    /// What the session has if the transaction is rolled back. A rollback does not restore LAST_INSERT_ID().
+    var stateAfterRollback: SessionCheckpoint {
+        var state: SessionCheckpoint = checkpoint
+        state.lastInsertID = lastInsertID
+        return state
+    }
 
     /// Whether the next statement runs inside the transaction instead of under autocommit.
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
