@@ -9,6 +9,7 @@ import signal
 import socket
 import subprocess
 import tempfile
+import traceback
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -129,11 +130,15 @@ class Cluster:
         require(result.returncode == 0, f"verify: {(result.stdout + result.stderr).strip()[-400:]}")
 
     def problems(self) -> str:
-        """The last warnings and errors in the nodes' logs."""
+        """The last warnings and errors in the nodes' logs, and the last lines of a node that has ended."""
         lines = []
         for node in self.nodes:
-            found = [line for line in node.log.read_text(errors="replace").splitlines() if "level=error" in line or "level=warning" in line]
-            lines += [f"  node {node.number}: {line[:400]}" for line in found[-4:]]
+            log = node.log.read_text(errors="replace").splitlines()
+            found = [line for line in log if "level=error" in line or "level=warning" in line][-4:]
+            if node.process and not node.is_running:
+                crash = [line for line in log if not line.startswith("time=")][:12]
+                found += [f"it has ended with status {node.process.poll()}", *(crash or log[-2:])]
+            lines += [f"  node {node.number}: {line[:400]}" for line in found]
         return "\n".join(lines)
 
 
@@ -145,7 +150,9 @@ def cluster(settings: dict[str, Any]) -> Iterator[Cluster]:
         try:
             yield nodes
         except (CheckError, OSError, subprocess.TimeoutExpired) as error:
-            raise CheckError(f"{error}\n{nodes.problems()}") from error
+            callers = [] if isinstance(error, CheckError) else traceback.extract_tb(error.__traceback__)[1:]
+            place = "".join(f"\n  in {Path(frame.filename).name}:{frame.lineno}" for frame in callers if frame.filename.startswith(str(ROOT)))
+            raise CheckError(f"{error}{place}\n{nodes.problems()}") from error
         finally:
             for node in nodes.nodes:
                 node.stop(signal.SIGKILL)
