@@ -96,6 +96,40 @@ extension WholeClusters {
             }
         }
 
+        @Test func `LAST_INSERT_ID outlasts the rollback of a transaction whose replay failed`() throws {
+            try Cluster.runWithSchema([counters("t")]) { cluster in
+                let drivers = try cluster.slaves.map { try session($0, "BEGIN", "INSERT INTO t (n) VALUES (0)") }
+                let generated = drivers.map { "\($0.insertID)" }
+                for driver in drivers { try driver.run("SELECT UUID()") }
+                try cluster.replaceMaster()
+                for driver in drivers { try driver.run("ROLLBACK") }
+                #expect(try drivers.flatMap { try $0.run("SELECT LAST_INSERT_ID()") } == generated)
+            }
+        }
+
+        @Test func `a session whose ROLLBACK chains never writes under autocommit`() throws {
+            let schema = ["CREATE TABLE t (i INT)", "CREATE PROCEDURE chained() SET completion_type = 1"]
+            let settings = [
+                "SET completion_type = 1", "SET @@session.completion_type = CONCAT('CH', 'AIN')", "EXECUTE IMMEDIATE 'SET completion_type = CHAIN'",
+                "CALL chained()",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                #expect(throws: DriverError.self) { try session(cluster.master, "SET GLOBAL completion_type = CHAIN") }
+                var open: [(String, Driver)] = []
+                for node in cluster.slaves {
+                    for setting in settings {
+                        _ = try session(node, setting, "COMMIT", "INSERT INTO t VALUES (1)", "ROLLBACK AND NO CHAIN")
+                        open.append((setting, try session(node, setting, "BEGIN", "INSERT INTO t VALUES (2)")))
+                    }
+                }
+                let plain = try session(cluster.slave(2), "SET completion_type = NO_CHAIN", "BEGIN", "INSERT INTO t VALUES (3)")
+                try cluster.replaceMaster()
+                for (setting, driver) in open { #expect(throws: DriverError.self, "\(setting)") { try driver.run("ROLLBACK") } }
+                try plain.run("COMMIT")
+                #expect(try session(cluster.waitForLeader()).run("SELECT i FROM t") == ["3"])
+            }
+        }
+
         @Test func `user variables keep their values and types through switchovers`() throws {
             let schema = [
                 "CREATE PROCEDURE p(OUT x INT) SET x = 7, @inside = 'set by p'", "CREATE TABLE t (i INT)",

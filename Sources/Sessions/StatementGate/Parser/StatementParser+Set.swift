@@ -183,8 +183,8 @@ extension StatementParser {
             record(.breaksReplication)
         }
         guard let variable = name.last else { return }
+        if global, VariableAssignments.changesCompletion(variable, to: literal) { record(.breaksReplication) }
         switch variable {
-
         case "character_set_client" where !global: try recordCharsetChange(literal)
         case "sql_mode" where !global: recordSQLModeChange(literal, isForStatement: keyword != nil)
         case "autocommit" where !global && keyword == nil: recordTransactionVerb(.setAutocommit(SystemVariable.isOn(literal)))

@@ -18,24 +18,41 @@ package struct VariableAssignments: Sendable, Equatable {
     package private(set) var names: Set<String> = []
     /// Whether the text is a SET of literals, which has the same effect on any connection.
     package private(set) var isConstant = true
+    /// Whether a plain COMMIT or ROLLBACK may now chain or disconnect. The node routes and replays them by their text, so it must not
+    /// move such a session to another connection.
+    private var changesCompletion: Bool = false
 
     /// Whether another connection can be given the same values.
-    package var isCopyable: Bool { names.isDisjoint(with: Self.consumedNames) && (isConstant || names.isDisjoint(with: Self.unreadableNames)) }
+    package var isCopyable: Bool {
+        !changesCompletion && names.isDisjoint(with: Self.consumedNames) && (isConstant || names.isDisjoint(with: Self.unreadableNames))
+    }
+
+    static func changesCompletion(_ name: String, to literal: String?) -> Bool {
+        name == "completion_type" && !["0", "no_chain", "default"].contains(literal)
+    }
 
     static func canonicalName(_ name: String) -> String { synonyms[name] ?? name }
 
     /// - Parameter literal: the lowercase value, or nil if it is an expression.
     mutating func add(_ name: String, literal: String?) {
         let name = Self.canonicalName(name)
+        if Self.changesCompletion(name, to: literal) { changesCompletion = true }
         // The access mode is read back, because the node must know its value.
         if name == "autocommit" || name == Self.accessMode || !Self.isConstant(literal, for: name) { isConstant = false }
         if name != "autocommit", !name.hasPrefix("session_track_s") { names.insert(name) }
     }
 
     /// Adds the assignments of a text that does not run as it is written, such as dynamic SQL.
-    mutating func addIndirect(_ other: VariableAssignments) { (names, isConstant) = (names.union(other.names), false) }
+    mutating func addIndirect(_ other: VariableAssignments) {
+        formUnion(other)
+        isConstant = false
+    }
 
-    mutating func formUnion(_ other: VariableAssignments) { (names, isConstant) = (names.union(other.names), isConstant && other.isConstant) }
+    mutating func formUnion(_ other: VariableAssignments) {
+        names.formUnion(other.names)
+        isConstant = isConstant && other.isConstant
+        changesCompletion = changesCompletion || other.changesCompletion
+    }
 
     private static func isConstant(_ literal: String?, for name: String) -> Bool {
         // Backslashes and other characters than ASCII depend on the session's lexical mode.
