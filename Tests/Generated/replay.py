@@ -4,6 +4,7 @@ Each generated script runs once for each of its statements, in a database of its
 sessions then suffer the same change of master.
 """
 
+import itertools
 import re
 from collections import Counter, defaultdict
 from concurrent.futures import Future, ThreadPoolExecutor, wait
@@ -17,7 +18,7 @@ from Harness.cluster import Node
 from .client import Client
 from .contents import differences, read_contents
 from .schema import Profile, SchemaGenerator
-from .testbed import Testbed, connect, database_socket, plain_server, roll_back_prepared, testbed
+from .testbed import ServerCrashError, Testbed, connect, crash_report, database_socket, plain_server, roll_back_prepared, testbed
 from .trial import Script, Trial
 from .workload import Channel, WorkloadGenerator
 
@@ -25,6 +26,7 @@ SCRIPTS, STEPS_MIN = 10, 6
 RACING_SHARE = 0.2
 # A switchover that has not ended after this time waits for a transaction that it cannot move.
 BLOCKED_SECONDS = 12
+REFERENCE_ATTEMPTS, REFERENCE_IDS = 2, itertools.count(1000)
 
 
 def generate(dice: Random, number: int) -> Script:
@@ -38,8 +40,8 @@ def generate(dice: Random, number: int) -> Script:
 class Change:
     """One switchover or kill, and the sessions that suffer it."""
 
-    def __init__(self, bed: Testbed, reference: Path, scripts: list[Script], seed: int, kind: str) -> None:
-        self.bed, self.reference, self.kind = bed, reference, kind
+    def __init__(self, bed: Testbed, scripts: list[Script], seed: int, kind: str) -> None:
+        self.bed, self.kind = bed, kind
         self.old_master, self.slaves = bed.master(), bed.slaves()
         dice = Random(f"replay {seed} {kind}")
         # The clients of a killed node lose their connections, so no session uses it.
@@ -112,6 +114,18 @@ class Change:
         return "the old master" if node is self.old_master else "the promoted slave" if node is master else "the other slave"
 
     def judge(self) -> str:
+        """A plain server sometimes crashes by itself on the generated statements. The sessions are then judged again, by a new one."""
+        for _ in range(REFERENCE_ATTEMPTS):
+            with plain_server(self.bed.cluster.home, next(REFERENCE_IDS)) as reference:
+                try:
+                    return self.judge_by(reference)
+                except (CheckError, OSError):
+                    if not (crash := crash_report(reference.with_suffix(".log"))):
+                        raise
+            print(f"  note on the {self.kind}: the plain server crashed: {crash}", flush=True)
+        raise ServerCrashError(crash)
+
+    def judge_by(self, reference: Path) -> str:
         master = self.bed.master()
         # Many sessions fail for one reason, so only the shortest history is shown for each message.
         failures: dict[str, list[str]] = defaultdict(list)
@@ -120,7 +134,7 @@ class Change:
             for trial in self.trials:
                 stored, *copies = (read_contents(client, trial.database, with_sequences=False) for client in (at_master, first, second))
                 try:
-                    trial.judge(self.reference, stored)
+                    trial.judge(reference, stored)
                     for copy in copies:
                         require(not (wrong := differences(stored, copy)), "a slave differs from the master: " + "; ".join(wrong.values()))
                 except CheckError as error:
@@ -138,10 +152,10 @@ def run(binary: str, seed: int) -> str:
     dice = Random(f"replay {seed}")
     scripts = [generate(dice, number) for number in range(SCRIPTS)]
     results, failures, excused = [], [], []
-    with testbed(binary) as bed, plain_server(bed.cluster.home) as reference:
+    with testbed(binary) as bed:
         kill = None
         for kind in ("kill", "switchover"):
-            change = Change(bed, reference, scripts, seed, kind)
+            change = Change(bed, scripts, seed, kind)
             if kill:
                 change.learn_from(kill)
             change.run()
@@ -149,6 +163,9 @@ def run(binary: str, seed: int) -> str:
                 results.append(change.judge())
             except CheckError as error:
                 failures.append(str(error))
+            except ServerCrashError:
+                require(not failures, "\n".join(failures))
+                raise
             if change.excuses_rebuild():
                 excused.append(change.old_master)
                 results.append("an interrupted XA transaction made the old master rebuild itself")
