@@ -115,16 +115,16 @@ extension WholeClusters {
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 #expect(throws: DriverError.self) { try session(cluster.master, "SET GLOBAL completion_type = CHAIN") }
-                var open: [(String, Driver)] = []
+                var open: [Driver] = []
                 for node in cluster.slaves {
                     for setting in settings {
                         _ = try session(node, setting, "COMMIT", "INSERT INTO t VALUES (1)", "ROLLBACK AND NO CHAIN")
-                        open.append((setting, try session(node, setting, "BEGIN", "INSERT INTO t VALUES (2)")))
+                        open.append(try session(node, setting, "BEGIN", "INSERT INTO t VALUES (2)"))
                     }
                 }
                 let plain = try session(cluster.slave(2), "SET completion_type = NO_CHAIN", "BEGIN", "INSERT INTO t VALUES (3)")
                 try cluster.replaceMaster()
-                for (setting, driver) in open { #expect(throws: DriverError.self, "\(setting)") { try driver.run("ROLLBACK") } }
+                for driver in open { try driver.refused(1927, "ROLLBACK") }
                 try plain.run("COMMIT")
                 #expect(try session(cluster.waitForLeader()).run("SELECT i FROM t") == ["3"])
             }

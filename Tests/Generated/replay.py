@@ -114,7 +114,7 @@ class Change:
         return "the old master" if node is self.old_master else "the promoted slave" if node is master else "the other slave"
 
     def judge(self) -> str:
-        """A plain server sometimes crashes by itself on the generated statements. The sessions are then judged again, by a new one."""
+        """If the plain server crashes, a new one judges all sessions again."""
         for _ in range(REFERENCE_ATTEMPTS):
             with plain_server(self.bed.cluster.home, next(REFERENCE_IDS)) as reference:
                 try:

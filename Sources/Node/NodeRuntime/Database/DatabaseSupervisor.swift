@@ -140,8 +140,8 @@ import SessionRuntime
     /// Prepares the database again if it was being prepared for the previous role.
     func roleChanged() { if database.isUp, !isServing { checkServer() } }
 
-    /// Wraps the next step of the current preparation, so that it is dropped once a later preparation has begun. Of two preparations at once,
-    /// one could record the accounts while the other changes them.
+    /// The returned callback does nothing once a later preparation has begun. Concurrent preparations would race: one could record the
+    /// accounts' fingerprint while the other changes their privileges.
     private func nextStep<each Value>(_ step: @escaping @LoopActor (repeat each Value) -> Void) -> @LoopActor (repeat each Value) -> Void {
         let preparation: Int = preparationCount
         return { [self] (value: repeat each Value) in if preparation == preparationCount { step(repeat each value) } }

@@ -49,7 +49,7 @@ package struct TransactionRecord {
         lastInsertID = checkpoint.lastInsertID
     }
 
-    /// What the session has if the transaction is rolled back. A rollback does not restore LAST_INSERT_ID().
+    /// A rollback returns the session to its checkpoint, except that LAST_INSERT_ID() keeps its current value.
     var stateAfterRollback: SessionCheckpoint {
         var state: SessionCheckpoint = checkpoint
         state.lastInsertID = lastInsertID
