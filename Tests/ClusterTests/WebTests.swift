@@ -264,6 +264,19 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a slave adopts its master's pause although its link never broke`() throws {
+            let settings = ["failover": #"{"mode": "manual"}"#, "replication": #"{"peerTimeoutMs": 60000}"#]
+            try Cluster.run(NodeProcess.web.merging(settings) { $1 }) { cluster in
+                let client = try cluster.slave(1).connect()
+                try client.ok(".pause")
+                try cluster.master.hold()
+                #expect(try client.refused("NOT-READY", ".resume").contains("all but node 1"))
+                #expect(cluster.slave(1).metric("failover_paused") == 0)
+                kill(cluster.master.pid, SIGCONT)
+                try waitUntil("all are paused") { cluster.nodes.allSatisfy { $0.metric("failover_paused") == 1 } }
+            }
+        }
+
         @Test func `a slave that comes back hears of the pause, and is behind since it left`() throws {
             try Cluster.run(Self.automatic.merging(["replication": #"{"peerTimeoutMs": 3000}"#]) { $1 }) { cluster in
                 try settle(cluster)

@@ -14,17 +14,21 @@ extension Monitor {
         makePeerClient(to: member).sendRequestAndClose(.monitoring(.pause(context.id)), milliseconds: Self.tableTimeoutMs) { _ in }
     }
 
-    /// Resumes automatic failover on this node if the master has resumed it. Call this every few seconds.
+    /// While failover is paused on this node, a slave checks that its master agrees, and a master that every member does. The master's
+    /// setting wins. Call this every few seconds.
     func reconcileFailoverPause() {
-        guard context.directory.state.failoverPausedFor != nil, let master = otherMembers.first(where: { $0.id == monitoredNode.elections.leader })
-        else {
-            return pauseMismatchCount = 0
-        }
-        makePeerClient(to: master).sendRequestAndClose(.monitoring(.report), milliseconds: Self.reportTimeoutMs) { [self] rows in
-            let isOver = rows.flatMap { NodeReport(rows: $0) }.map { $0.isMaster && !$0.isFailoverPaused } ?? false
-            pauseMismatchCount = isOver ? pauseMismatchCount + 1 : 0
-            // Wait for a second mismatch, because `.pause` may have reached this node before the master.
-            if pauseMismatchCount > 1 { _ = monitoredNode.storePauseState(pausedFor: nil) }
+        guard context.directory.state.failoverPausedFor != nil else { return pauseMismatches = [] }
+        let isMaster: Bool = monitoredNode.report.isMaster
+        for member in otherMembers where isMaster || member.id == monitoredNode.elections.leader {
+            makePeerClient(to: member).sendRequestAndClose(.monitoring(.report), milliseconds: Self.reportTimeoutMs) { [self] rows in
+                guard let report = rows.flatMap({ NodeReport(rows: $0) }), report.isMaster != isMaster, !report.isFailoverPaused else {
+                    pauseMismatches.remove(member.id)
+                    return
+                }
+                // Wait for a second mismatch, because a command may have reached one of the two nodes before the other.
+                if pauseMismatches.insert(member.id).inserted { return }
+                if isMaster { sendFailoverPause(to: member.id) } else { _ = monitoredNode.storePauseState(pausedFor: nil) }
+            }
         }
     }
 }

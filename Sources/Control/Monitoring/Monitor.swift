@@ -26,8 +26,8 @@ package import Telemetry
     /// On a master, the time at which each unreachable member was lost.
     var unreachableSinceMs: [NodeID: Int] = [:]
     var reachableMembers: Set<NodeID> = []
-    /// The number of consecutive checks in which failover was paused on this node but not on its master.
-    var pauseMismatchCount = 0
+    /// The members whose last report said that failover is not paused, although it is on this node.
+    var pauseMismatches: Set<NodeID> = []
     private var timeline = Timeline()
     private let startedAtUnixMs = Int(WallClock.unixTimeMs())
 
