@@ -69,6 +69,11 @@ extension WholeClusters {
 
         @Test func `after a change of master all nodes have what the new one has`() throws {
             try run { cluster in
+                // A master that dies during a rewrite leaves the table empty. The rows on a restarted slave show that the rewrites are over.
+                try cluster.slave(2).stop()
+                try cluster.slave(2).launch()
+                try cluster.slave(2).waitUntilServing()
+                try requireEverywhere(["1|1", "2|2"], cluster)
                 let (old, client) = (cluster.master, try cluster.slave(1).connect())
                 old.kill()
                 try client.ok("UPDATE d.`my rows` SET v = 5 WHERE id = 2")

@@ -8,6 +8,8 @@ package import NodeLogging
 /// - A master that begins to serve writes each table's rows to the log again, so that all nodes have them.
 /// - The master rewrites the rows again when a slave's database has restarted. Until then, that slave skips missing rows
 ///   (`MemoryTableErrorSkipper`).
+///
+/// A rewrite is two transactions, because MariaDB logs a TRUNCATE by itself. A crash between them empties the table, as it would on one server.
 @LoopActor package final class MemoryTables {
     private static let retryDelayMs = 5000
     /// A short delay lets one rewrite serve several nodes that restart at the same time.
