@@ -19,6 +19,14 @@ extension WholeClusters {
             try ClusterTests.waitUntil(what, within: seconds, isSo)
         }
 
+        @Test func `a default completion_type that chains is reported until it is corrected`() throws {
+            try Cluster.run(slaves: 1, ["database": #"{"options": {"completion_type": "CHAIN"}}"#]) { cluster in
+                try waitUntil(all: cluster.nodes, report: "completion_type=CHAIN")
+                try cluster.master.connect().ok("SET GLOBAL completion_type=NO_CHAIN")
+                try waitUntilWell(cluster)
+            }
+        }
+
         @Test func `every node reports a low disk and a missing node, and probes honour tags and state`() throws {
             try Cluster.run(["http": #"{"listen": "127.0.0.1:0", "tags": {"dc": "east"}}"#]) { cluster in
                 let (first, second) = (cluster.slave(1), cluster.slave(2))

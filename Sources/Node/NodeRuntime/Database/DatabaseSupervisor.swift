@@ -55,7 +55,7 @@ import SessionRuntime
     var isServing: Bool { blockingError == nil }
     var notReady: ReplyError? { blockingError.map { node.roles.current.activeRole?.notReady ?? $0 } }
     var healthProblems: [String?] {
-        [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem]
+        [ownTablesProblem, tableCheck.healthProblem, clusterSettings.healthProblem, node.clients.defaultsProblem]
             + (node.roles.isMaster ? [xaProblem, database.sequenceProblem] : [])
     }
 

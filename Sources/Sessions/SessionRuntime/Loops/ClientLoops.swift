@@ -140,6 +140,9 @@ import Telemetry
 
     package func databaseStarted() { viewDetector.databaseStarted() }
 
+    /// The `health` message about session defaults that the node does not support, or nil if there are none.
+    package var defaultsProblem: String? { defaults.healthProblem }
+
     /// Reloads the defaults after a client changed global variables. `done` receives whether the defaults for new connections changed.
     package func reloadDefaults(_ done: @escaping @LoopActor (Bool) -> Void) {
         let old = defaults

@@ -14,6 +14,7 @@ struct SessionDefaults: Equatable {
     /// The ID of the server's collation, which the handshake sends to drivers.
     let collationID: UInt8
     let maxAllowedPacketBytes: Int
+    private let completionType: String
 
     init(_ found: SmallResult? = nil) {
         var variables: [String: String] = [:]
@@ -23,7 +24,15 @@ struct SessionDefaults: Equatable {
         autocommit = variables.removeValue(forKey: "autocommit") != "OFF"
         collationID = variables.removeValue(forKey: "collation").flatMap { UInt8($0) } ?? 45
         maxAllowedPacketBytes = variables.removeValue(forKey: "max_allowed_packet").flatMap { Int($0) } ?? 0
+        completionType = variables.removeValue(forKey: "completion_type") ?? "NO_CHAIN"
         variableDefaults = ServerVariableDefaults(variables)
+    }
+
+    /// The gate refuses such a default, but it may come from an earlier release or an external server.
+    var healthProblem: String? {
+        guard completionType != "NO_CHAIN" else { return nil }
+        return "This node's database has completion_type=\(completionType), so writes that a client rolls back may be committed: "
+            + "run SET GLOBAL completion_type=NO_CHAIN on the master, and remove the server option."
     }
 
     /// Reads the defaults of the variables that this server has: the global value, or the session value of a session-only variable.
@@ -33,7 +42,7 @@ struct SessionDefaults: Equatable {
     static let defaultsQuery: String = {
         let names =
             SessionVariables.namesWithQueriedDefaults + SessionVariables.globalsAffectingDDL.sorted() + [
-                "sql_mode", "autocommit", "max_allowed_packet",
+                "sql_mode", "autocommit", "max_allowed_packet", "completion_type",
             ]
         return """
             SELECT LOWER(VARIABLE_NAME) AS name, IF(VARIABLE_SCOPE = 'SESSION ONLY', SESSION_VALUE, GLOBAL_VALUE) AS value \
