@@ -68,6 +68,7 @@ extension WholeClusters {
         @Test func `a role that a client makes is no change of the node's accounts`() throws {
             try Cluster.run(slaves: 1) { cluster in
                 let client = try cluster.master.connect()
+                #expect(Processes.shell("\(NodeProcess.binary) console \(cluster.master.data) -e 'CREATE ROLE by_operator'").code == 0)
                 for sql in ["CREATE ROLE staff", "CREATE USER somebody", "GRANT staff TO somebody", "DROP ROLE staff"] {
                     try client.ok(sql)
                     try cluster.waitForSlaves()

@@ -21,7 +21,7 @@ import MariaDBConnector
         "Create_view", "Show_view", "Create_routine", "Alter_routine", "Execute", "Event", "Trigger", "Delete_history",
     ]
 
-    /// Roles granted to `ddbnode_accounts` with the admin option are left out: the server adds such a grant whenever a client creates a role.
+    /// Roles granted with the admin option to the accounts that run CREATE ROLE are left out, because the server adds such a grant each time.
     private static let fingerprintSQL = """
         SELECT MD5(CONCAT_WS('#', \
         (SELECT GROUP_CONCAT(User, '@', Host, '=', JSON_REMOVE(Priv, '$.password_last_changed') ORDER BY User, Host) \
@@ -29,7 +29,7 @@ import MariaDBConnector
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, Db, User, \(databasePrivilegeNames.map { "\($0)_priv" }.joined(separator: ", "))) ORDER BY Host, Db, User) \
         FROM mysql.db WHERE User LIKE 'ddbnode\\_%'), \
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Role, Admin_option) ORDER BY Host, User, Role) FROM mysql.roles_mapping \
-        WHERE User LIKE 'ddbnode\\_%' AND NOT (User = 'ddbnode_accounts' AND Admin_option = 'Y')), \
+        WHERE User LIKE 'ddbnode\\_%' AND NOT (User IN ('ddbnode_accounts', 'ddbnode_admin') AND Admin_option = 'Y')), \
         (SELECT GROUP_CONCAT(CONCAT_WS(',', Host, User, Table_name, Table_priv, Column_priv) ORDER BY Host, User, Table_name) FROM mysql.tables_priv \
         WHERE Db = 'ddbnode'))) AS mark
         """
