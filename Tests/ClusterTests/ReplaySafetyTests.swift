@@ -161,6 +161,15 @@ extension WholeClusters {
             }
         }
 
+        @Test func `user variables are carried whatever the connection's character set is`() throws {
+            try Cluster.runWithSchema([]) { cluster in
+                let values = "SET @text = 'é', @whole = 12, @decimal = 1.50, @double = 25e-1"
+                let drivers = try cluster.nodes.map { try session($0, values, "SET character_set_connection = utf16") }
+                try cluster.switchOver(to: cluster.slave(1))
+                for driver in drivers { #expect(try driver.run("SELECT @text, @whole, @decimal, @double") == ["é|12|1.50|2.5"]) }
+            }
+        }
+
         @Test func `a function's assignment to a carried variable reaches the next write`() throws {
             let schema = ["CREATE TABLE t (i INT)", "CREATE FUNCTION keep(a INT) RETURNS INT BEGIN SELECT a INTO @x; RETURN a; END"]
             try Cluster.runWithSchema(schema) { cluster in

@@ -25,7 +25,9 @@ struct UserVariables {
     /// A query for each variable's text, in hexadecimal if it is a string, and its character set and collation. It is nil if there are none.
     var valuesSQL: String? {
         let columns = variables.flatMap { name, type in
-            [type == "VARCHAR" ? "HEX(LEFT(CAST(\(name) AS BINARY), \(Self.bytesMax + 1)))" : name, "CHARSET(\(name))", "COLLATION(\(name))"]
+            // HEX() writes its digits in the connection's character set, which may be utf16.
+            let hex: String = "CONVERT(HEX(LEFT(CAST(\(name) AS BINARY), \(Self.bytesMax + 1))) USING ascii)"
+            return [type == "VARCHAR" ? hex : name, "CHARSET(\(name))", "COLLATION(\(name))"]
         }
         return columns.isEmpty ? nil : "SELECT \(columns.map { "CAST(\($0) AS BINARY)" }.joined(separator: ", ")) LIMIT 1"
     }
