@@ -120,14 +120,8 @@ package final class MariaDBConnection: ChannelHandler {
         }
     }
 
-    /// Queries the named session variables, whose changes the server may not report, and stores their values in `sessionVariables`.
-    package func read(variables names: [String], done: @escaping () -> Void) {
-        let rows = names.map { "CONCAT(@@SESSION.\($0))" }.joined(separator: ", ")
-        query("SELECT \(rows) LIMIT 1") { [self] result in
-            for (name, value) in zip(names, (try? result.get())?.rows.first ?? []) { sessionVariables[name] = value }
-            done()
-        }
-    }
+    /// Records the value of a session variable whose last change the server has not reported.
+    package func record(variable name: String, _ value: String?) { if name == "sql_mode" { sqlMode = value } else { sessionVariables[name] = value } }
 
     /// Resets the session (COM_RESET_CONNECTION) and reruns the target's setup. The default database does not change.
     package func resetSession(done: @escaping (Result<SmallResult, DatabaseError>) -> Void) {

@@ -52,6 +52,8 @@ package struct StatementValues: Sendable, Equatable {
     package let database: [UInt8]?
     /// The client's statement ID, if the client requested a cursor.
     package let cursorStatementID: UInt32?
+    /// See `PreparedStatement.parsingSettings`.
+    package var parsingSettings: ParsingSettings?
 
     package init(_ kind: Kind, payload: [UInt8], long: [LongData] = [], database: [UInt8]? = nil, cursor: UInt32? = nil) {
         (self.kind, self.payload, self.longData, self.database, self.cursorStatementID) = (kind, payload, long, database, cursor)

@@ -37,6 +37,8 @@ package struct PreparedStatement: Sendable, Equatable {
     package var warnings: UInt16 = 0
     /// The database that resolves unqualified table names, or nil if none was selected when the statement was prepared.
     package var database: [UInt8]?
+    /// The session's settings when the statement was prepared. Only the client's node knows them.
+    package var parsingSettings: ParsingSettings?
 
     package init() {}
 }

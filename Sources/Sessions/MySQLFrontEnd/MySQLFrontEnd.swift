@@ -165,8 +165,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .resetConnection: resetSession(then: ReplyEncoding.okPacket, database: session.database)
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
-        case .execute(let id, let payload): execute(id, "EXECUTE") { .execution($0.executionValues(payload)) }
-        case .executeBulk(let id, let payload): execute(id, "EXECUTE") { .execution($0.bulkValues(payload)) }
+        case .execute(let id, let payload): execute(id, "EXECUTE") { $0.executionValues(payload) }
+        case .executeBulk(let id, let payload): execute(id, "EXECUTE") { $0.bulkValues(payload) }
         case .sendLongData(let id, let parameter, let bytes):
             guard let statement = statements[id], statement.longDataBytes <= service.environment.packetBytesMax else { return }
             longDataBytes += bytes.count
@@ -240,7 +240,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         enqueue(.statement(sql, .preparation), ReplyEncoding(kind: .preparation(statements.add(sql))))
     }
 
-    private func execute(_ id: UInt32, _ verb: String, _ form: (ClientStatement) -> StatementForm) {
+    private func execute(_ id: UInt32, _ verb: String, _ readValues: (ClientStatement) -> StatementValues) {
         guard let statement = statements[id] else { return refuseUnknownStatement(id, verb) }
         longDataBytes -= statement.longDataBytes
         guard statement.longDataBytes <= service.environment.packetBytesMax else {
@@ -249,7 +249,9 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
                 1105, "HY000", "Parameter of prepared statement which is set through mysql_send_long_data() is longer than 'max_long_data_size' bytes"
             )
         }
-        let (form, isCall) = (form(statement), ReplyEncoding.isCall(statement.sql))
+        var values: StatementValues = readValues(statement)
+        values.parsingSettings = statement.prepared?.parsingSettings
+        let (form, isCall) = (StatementForm.execution(values), ReplyEncoding.isCall(statement.sql))
         enqueue(.statement(statement.sql, form), ReplyEncoding(kind: .result, statement: statement, hasCursor: statement.hasCursor, isCall: isCall))
     }
 

@@ -32,12 +32,19 @@ struct SessionGate {
         var verdict = GateVerdict((try? reading.get()).map { Statement(sql, $0, form: form) }, refusal: refusal(of: reading))
         if verdict.refusal != nil {
             verdict.isAllowedOnMaster = !environment.conditions.knowsMaster && refusal(of: reading, as: .master) == nil
+        } else if let error = verdict.statement.flatMap(outdatedPreparationError) {
+            verdict.refusal = error
         } else if let otherMode {
             let other = classifyText(sql, form, otherMode)
             verdict.resultInMasterMode =
                 refusal(of: other).map { .failure($0) } ?? (try? other.get()).map { .success(Statement(sql, $0, form: form)) }
         }
         return (verdict, mode)
+    }
+
+    private func outdatedPreparationError(of statement: Statement) -> ReplyError? {
+        guard !statement.form.isText else { return nil }
+        return scope.replies.parsingTracker.refusal(of: statement, login: scope.state.loginOptions, defaultSQLMode: environment.defaults.sqlMode)
     }
 
     /// The shared account cannot name another definer. It stands in for root, which gives a dump's objects fewer privileges, never more.

@@ -274,6 +274,7 @@ final class StatementDriver {
         localExecutor.reset(keepsLogin: keepsLogin)
         forwardingExecutor?.close()
         scope.state.reset(keepsLogin: keepsLogin, environment.conditions)
+        scope.replies.parsingTracker = ParsingTracker()
     }
 
     func close() {

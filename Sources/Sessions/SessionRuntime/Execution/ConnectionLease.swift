@@ -17,6 +17,7 @@ final class ConnectionLease {
     var mayCommit = false
     /// The connection's variables before the statement, by which the node sees whether a routine changed any.
     var variablesBefore: [String: String] = [:]
+    var sqlModeBefore: String?
     /// The reply that is being received.
     var replyStream: ReplyStream?
     private(set) var quorumWait: AppliedPosition.WaitHandle?
@@ -26,9 +27,11 @@ final class ConnectionLease {
     init(_ connection: MariaDBConnection, _ environment: SessionEnvironment) { (self.connection, self.environment) = (connection, environment) }
 
     /// Whether a variable differs from `variablesBefore`, apart from those that the node sets for single statements.
-    var hasChangedVariables: Bool {
+    var hasChangedVariables: Bool { !changedVariableNames.isEmpty }
+
+    var changedVariableNames: [String] {
         let own: Set<String> = ["last_insert_id", "identity", "last_gtid", "timestamp", "insert_id", "rand_seed1", "rand_seed2"]
-        return connection.sessionVariables.contains { !own.contains($0.key) && variablesBefore[$0.key] != $0.value }
+        return connection.sessionVariables.compactMap { !own.contains($0.key) && variablesBefore[$0.key] != $0.value ? $0.key : nil }
     }
 
     func end() {

@@ -49,9 +49,8 @@ struct StateReader {
         }
         guard !names.isEmpty || readsInsertID else { return done() }
 
-        // The plain column has the variable's type. The binary one has its value, whatever `character_set_results` is. VALUES cuts a value
-        // to the length of its type, which for ON and OFF is 1, so the type is widened.
-        let variables = names.map { "@@SESSION.\(serverName($0))" }.flatMap { [$0, "COALESCE(CAST(\($0) AS BINARY), CAST(NULL AS BINARY(100000)))"] }
+        // The plain column has the variable's type.
+        let variables = names.flatMap { ["@@SESSION.\(serverName($0))", valueColumn($0)] }
         lease.query("VALUES (\(([Self.countColumns] + variables).joined(separator: ", "))) LIMIT 1") { result in
             if case .success(let found) = result, let row = found.rows.first {
                 saveCounts(row)
@@ -67,6 +66,28 @@ struct StateReader {
             done()
         }
     }
+
+    /// Corrects the connection's record of the variables that session tracking misses, or reports wrongly. The server reports the temporary
+    /// values of SET STATEMENT and a routine's `sql_mode`, but not that it restores them.
+    func readUntrackedVariables(after statement: Statement, done: @escaping () -> Void) {
+        let kind: Classification = statement.classification
+        var names: [String] = kind.sessionFacts.contains(.setsSessionVariable) ? TrackingSettings.untrackedVariables(in: statement.sql) : []
+        // Applications set this one routinely, and the node does not use its value.
+        if kind.sessionFacts.contains(.setsForStatement) { names += lease.changedVariableNames.filter { $0 != "max_statement_time" } }
+        if lease.connection.sqlMode != lease.sqlModeBefore, !statement.changesOnlySession { names.append("sql_mode") }
+        guard !names.isEmpty else { return done() }
+        lease.query("VALUES (\(([Self.countColumns] + names.map(valueColumn)).joined(separator: ", "))) LIMIT 1") { [names] result in
+            if let row = (try? result.get())?.rows.first {
+                saveCounts(row)
+                for (name, value) in zip(names, row.dropFirst(Self.counts.count)) { lease.connection.record(variable: name, value) }
+            }
+            done()
+        }
+    }
+
+    /// A binary column has the variable's value, whatever `character_set_results` is. VALUES cuts a value to the length of its type, which
+    /// for ON and OFF is 1, so the type is widened.
+    private func valueColumn(_ name: String) -> String { "COALESCE(CAST(@@SESSION.\(serverName(name)) AS BINARY), CAST(NULL AS BINARY(100000)))" }
 
     private static func isConstant(_ statement: Statement) -> Bool {
         let kind = statement.classification

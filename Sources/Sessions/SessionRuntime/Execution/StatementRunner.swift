@@ -171,6 +171,7 @@ struct StatementRunner {
         }
         lease.mayCommit = statement.classification.mayCommit
         lease.variablesBefore = connection.sessionVariables
+        lease.sqlModeBefore = connection.sqlMode
         let rowCount = statement.statement.form.executesStatement ? scope.localState.savedRowCount.take() : nil
         if !facts.contains(.readsDiagnostics) || rowCount != nil { restoreInsertID(on: connection) }
         if let rowCount, !RowCountRestorer.restore(rowCount, before: statement.statement, on: connection, mode: connections.lexicalMode) {
@@ -280,11 +281,9 @@ struct StatementRunner {
     }
 
     private func readUntrackedVariables(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        let unreported =
-            statement.classification.sessionFacts.contains(.setsSessionVariable)
-            ? TrackingSettings.untrackedVariables(in: statement.statement.sql) : []
-        guard !unreported.isEmpty else { return reloadDefaultsAndConclude(statement, end, stream, lease) }
-        lease.connection.read(variables: unreported) { if lease.isActive { reloadDefaultsAndConclude(statement, end, stream, lease) } }
+        StateReader(scope: scope, lease: lease).readUntrackedVariables(after: statement.statement) {
+            reloadDefaultsAndConclude(statement, end, stream, lease)
+        }
     }
 
     private func reloadDefaultsAndConclude(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {

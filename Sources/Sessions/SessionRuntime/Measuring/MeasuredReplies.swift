@@ -30,6 +30,8 @@ final class MeasuredReplies: ReplySink {
     /// Whether the last reply was an error or had warnings.
     private(set) var hadConditions: Bool = false
 
+    var parsingTracker: ParsingTracker = ParsingTracker()
+
     init(_ client: any ReplySink) { self.clientSink = client }
 
     var isForwarded: Bool { currentRun.isForwarded }
@@ -40,6 +42,7 @@ final class MeasuredReplies: ReplySink {
     func willExecute(_ execution: Execution, _ scope: SessionScope) {
         if execution.capturesResult { capture = ([], !execution.statement.form.isText) }
         currentRun.isForwarded = execution.location == .master
+        parsingTracker.willExecute(execution.statement)
         guard execution.statement.classification.sessionFacts.contains(.listsVariables) else { return }
         let isBinary = !execution.statement.form.isText
         endpointFilter = EndpointFilter(scope.endpoints, database: scope.environment.database?.target?.endpoint, isBinary: isBinary)
@@ -118,6 +121,7 @@ final class MeasuredReplies: ReplySink {
     }
 
     func ended(_ end: ResultEnd) {
+        parsingTracker.resultEnded(end)
         guard capture == nil else { return }
         if end.insertID != 0 { summary?.insertID = end.insertID }
         hadConditions = end.warningCount > 0
@@ -144,7 +148,12 @@ final class MeasuredReplies: ReplySink {
         clientSink.failed(error)
     }
 
-    func prepared(_ statement: PreparedStatement) { if summarize(4, 0) { clientSink.prepared(statement) } }
+    func prepared(_ statement: PreparedStatement) {
+        var statement: PreparedStatement = statement
+        statement.parsingSettings = parsingTracker.settings
+        if summarize(4, 0) { clientSink.prepared(statement) }
+    }
+
     func wantsFile(_ name: [UInt8]) { if summarize(5, 0) { clientSink.wantsFile(name) } }
     func progress(_ report: [UInt8]) { if !isMuted { clientSink.progress(report) } }
     func commandSucceeded(_ fields: [ReplyField]) { clientSink.commandSucceeded(fields) }

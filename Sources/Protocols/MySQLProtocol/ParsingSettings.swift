@@ -1,0 +1,63 @@
+/// A session's changes to the settings under which the server parses a statement. A nil field has the value of the login.
+///
+/// A server parses a prepared statement once. A node prepares it again on whichever connection executes it, so it must know whether the
+/// text still means the same.
+package struct ParsingSettings: Sendable, Equatable {
+    /// For each `sql_mode` flag, the lowercase fragments without which a text is parsed alike under either value. Any flag that is not
+    /// listed may affect every text.
+    private static let fragmentsByFlag: [Substring: [String]] = [
+        "ANSI_QUOTES": ["\""], "NO_BACKSLASH_ESCAPES": ["\\", "like"], "PIPES_AS_CONCAT": ["||"], "IGNORE_SPACE": ["("],
+        "HIGH_NOT_PRECEDENCE": ["not"], "REAL_AS_FLOAT": ["real"], "TIME_ROUND_FRACTIONAL": quotes,
+    ]
+    /// These flags apply when a statement executes, or only stand for others.
+    private static let flagsIgnoredByParser: Set<Substring> = [
+        "ALLOW_INVALID_DATES", "ANSI", "ERROR_FOR_DIVISION_BY_ZERO", "MYSQL323", "MYSQL40", "NO_AUTO_CREATE_USER", "NO_AUTO_VALUE_ON_ZERO",
+        "NO_DIR_IN_CREATE", "NO_ENGINE_SUBSTITUTION", "NO_FIELD_OPTIONS", "NO_KEY_OPTIONS", "NO_TABLE_OPTIONS", "NO_UNSIGNED_SUBTRACTION",
+        "NO_ZERO_DATE", "NO_ZERO_IN_DATE", "ONLY_FULL_GROUP_BY", "PAD_CHAR_TO_FULL_LENGTH", "SIMULTANEOUS_ASSIGNMENT", "STRICT_ALL_TABLES",
+        "STRICT_TRANS_TABLES", "TRADITIONAL",
+    ]
+    private static let quotes: [String] = ["'", "\""]
+
+    private var sqlMode: String?
+    private var clientCharset: String?
+    private var connectionCharset: String?
+    /// The statement that chose the connection's collation, or an empty text for the character set's default. The server does not report
+    /// a collation.
+    private var collationSQL: [UInt8]?
+
+    package init() {}
+
+    /// Records what the server has reported for the statement `sql`.
+    package mutating func record(_ change: SessionChange, by sql: [UInt8]) {
+        sqlMode = change.sqlMode ?? sqlMode
+        clientCharset = change.variables["character_set_client"] ?? clientCharset
+        let ofCollation: String? = change.variables["collation_connection"].map { String($0.prefix { $0 != "_" }) }
+        guard let charset = change.variables["character_set_connection"] ?? ofCollation else { return }
+        connectionCharset = charset
+        collationSQL = Self.text(sql, containsAny: ["collat"]) ? sql : []
+    }
+
+    /// Returns the variable that may give `sql` another meaning than it had under the `earlier` settings, or nil if there is none.
+    package func difference(from earlier: ParsingSettings, for sql: [UInt8], login: LoginOptions, defaultSQLMode: String) -> String? {
+        let initialMode: String = (login.sqlMode ?? defaultSQLMode) + (login.ignoresSpace ? ",IGNORE_SPACE" : "")
+        let changedFlags: Set<Substring> = Set((sqlMode ?? initialMode).split(separator: ","))
+            .symmetricDifference((earlier.sqlMode ?? initialMode).split(separator: ","))
+        for flag in changedFlags.subtracting(Self.flagsIgnoredByParser) {
+            if Self.fragmentsByFlag[flag].map({ Self.text(sql, containsAny: $0) }) ?? true { return "sql_mode" }
+        }
+        let initialCharset: String = login.charset ?? "utf8mb4"
+        if clientCharset ?? initialCharset != earlier.clientCharset ?? initialCharset, sql.contains(where: { $0 >= 0x80 }) {
+            return "character_set_client"
+        }
+        let initialCollation: [UInt8] = Array((login.collation ?? "").utf8)
+        let haveLiteralsChanged: Bool =
+            connectionCharset ?? initialCharset != earlier.connectionCharset ?? initialCharset
+            || collationSQL ?? initialCollation != earlier.collationSQL ?? initialCollation
+        return haveLiteralsChanged && Self.text(sql, containsAny: Self.quotes) ? "collation_connection" : nil
+    }
+
+    private static func text(_ sql: [UInt8], containsAny fragments: [String]) -> Bool {
+        let lowercase: [UInt8] = sql.map { (0x41...0x5a).contains($0) ? $0 | 0x20 : $0 }
+        return fragments.contains { lowercase.contains(Array($0.utf8)) }
+    }
+}
