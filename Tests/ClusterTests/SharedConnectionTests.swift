@@ -238,6 +238,19 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a slave that falls behind still answers for its own statement's diagnostics`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) { cluster in
+                let sessions = try (0..<4).map { _ in try Driver(cluster.slave(1), database: "d") }
+                let (counting, warned, blocker, writer) = (sessions[0], sessions[1], sessions[2], sessions[3])
+                try counting.run("SELECT SQL_CALC_FOUND_ROWS seq FROM six WHERE seq > 1 LIMIT 1")
+                try warned.run("SELECT 1/0")
+                for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM t"] { try blocker.run(sql) }
+                try writer.run("TRUNCATE t")
+                #expect(try counting.run("SELECT FOUND_ROWS() AS total") == ["5"])
+                #expect(try warned.run("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
+            }
+        }
+
         @Test func `the commit behind rows is told with their end`() throws {
             try run { node in
                 let client = try node.connect()

@@ -69,6 +69,21 @@ import Testing
         #expect(session.send("SELECT * FROM t") == [.alreadyWritten] && session.runs.last?.location == .local)
     }
 
+    @Test func `the master never answers for the diagnostics of a slave's statement`() {
+        var session = SimulatedSession(.slave)
+        session.send("SELECT SQL_CALC_FOUND_ROWS * FROM t LIMIT 1")
+        session.acknowledgedPosition = Position(GTID("0-257-9"))
+        for sql in ["SHOW WARNINGS", "SELECT FOUND_ROWS() AS total", "SELECT ROW_COUNT(), @@warning_count"] {
+            #expect(session.send(sql) == [.alreadyWritten], "\(sql)")
+        }
+        #expect(session.send("SELECT FOUND_ROWS() FROM t").map(\.error?.code) == [.node(.staleRead)])
+        #expect(session.runs.allSatisfy { $0.location == .local })
+
+        var dump = SimulatedSession(.slave)
+        for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ", "START TRANSACTION WITH CONSISTENT SNAPSHOT"] { dump.send(sql) }
+        #expect(dump.send("INSERT INTO t VALUES (FOUND_ROWS())").map(\.error?.code) == [.node(.diagnosticsGone)])
+    }
+
     @Test func `after a read on the slave, the master runs a read only when it shows what it has released`() {
         var slave = SimulatedSession(.slave)
         slave.send("SELECT * FROM t")

@@ -453,17 +453,19 @@ package struct SessionMachine {
         if state.local.inTransaction || statement.classification.sessionFacts.contains(.describesBinlog) {
             return isOwnPositionApplied ? .localData : .error
         }
-        return canDivertRead(context) ? .master : .error
+        return canDivert(statement, context) ? .master : statement.readsOnlyDiagnostics(mode: context.connection.lexicalMode) ? .localData : .error
     }
 
-    private func canDivertRead(_ context: SessionContext) -> Bool {
+    /// The master's connection would answer a statement that reads diagnostics with those of another statement.
+    private func canDivert(_ read: Statement, _ context: SessionContext) -> Bool {
         context.node.role == .slave && context.node.knowsMaster && !state.local.isBoundToLogin && !state.isForwarded && !request.mustReadLocally
+            && !read.classification.sessionFacts.contains(.readsDiagnostics)
     }
 
     /// Whether this slave would describe its schema differently from the master, so that a dump of it would be wrong.
     private func needsMastersMetadata(_ statement: Statement, _ context: SessionContext) -> Bool {
         let kind = statement.classification
-        guard canDivertRead(context), kind.classes == StatementClasses(.read), !statement.form.isPreparation else { return false }
+        guard canDivert(statement, context), kind.classes == StatementClasses(.read), !statement.form.isPreparation else { return false }
         let topics = MetadataTopics(of: statement.sql, kind, mode: context.connection.lexicalMode)
         return topics.contains(.events) && state.isDriverClient || topics.contains(.indexes) && context.mayHaveTemporaryIndex
     }

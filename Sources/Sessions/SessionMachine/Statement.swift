@@ -57,6 +57,13 @@ package final class Statement: Sendable {
         classification.statementCount == 1 && ["SHOW WARNINGS", "SHOW ERRORS", "SHOW COUNT"].contains(SQLText.firstWords(2, of: sql))
     }
 
+    /// Whether the statement reads the previous statement's counts or warnings, and cannot reach a table.
+    func readsOnlyDiagnostics(mode: LexicalMode) -> Bool {
+        let facts: SessionFacts = [.readsDiagnostics, .readsLastInsertID, .readsConnectionID]
+        guard classification.sessionFacts.contains(.readsDiagnostics), classification.sessionFacts.isSubset(of: facts) else { return false }
+        return readsOnlyWarnings || SessionFunctions.identifiers(in: sql, mode: mode)?.contains("from") == false
+    }
+
     /// Whether the statement reads only the previous statement's row, warning or error count, and no table.
     package var readsOnlyDiagnosticCount: Bool {
         guard sql.count < 40 else { return false }

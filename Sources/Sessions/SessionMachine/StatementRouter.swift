@@ -101,7 +101,9 @@ struct StatementRouter {
         {
             return .afterLocalTransaction
         }
-        if case .local = snapshotPlacement, !isPreparation, kind.isWrite || kind.assignsUserVariable { return .outOfSnapshot }
+        if case .local = snapshotPlacement, !isPreparation, kind.isWrite || kind.assignsUserVariable {
+            return kind.sessionFacts.contains(.readsDiagnostics) ? .refused(.diagnosticsLost) : .outOfSnapshot
+        }
         if kind.assignsUserVariable { return .refused(.userVariableInReadOnlyTransaction) }
         if kind.changesSettings { return kind.assignments.isCopyable ? routeForSetStatement : .refused(.uncopyableSettingInReadOnlyTransaction) }
         // Named locks are not part of a transaction.
