@@ -26,6 +26,28 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a pipelined execution keeps the database and the settings of its preparation`() throws {
+            try Cluster.run(slaves: 1) { cluster in
+                let client = try cluster.master.connect()
+                for name in ["one", "two"] {
+                    for sql in ["CREATE DATABASE \(name)", "CREATE TABLE \(name).t SELECT 'row of \(name)' AS v"] { try client.ok(sql) }
+                }
+                try cluster.waitForSlaves()
+                func answer(_ node: NodeProcess, preparing sql: String, then change: String) throws -> String {
+                    let executeLast: [UInt8] = [0x17, 0xff, 0xff, 0xff, 0xff, 0, 1, 0, 0, 0]
+                    let commands = [[3] + Array("USE one".utf8), [0x16] + Array(sql.utf8), [3] + Array(change.utf8), executeLast]
+                    let connection = try Self.open(node.driverSocket, commands.flatMap { PacketWriter.framed($0, sequence: 0) })
+                    defer { close(connection) }
+                    shutdown(connection, Int32(SHUT_WR))
+                    return String(decoding: Self.answer(connection), as: UTF8.self)
+                }
+                for node in cluster.nodes {
+                    #expect(try answer(node, preparing: "SELECT v FROM t", then: "USE two").contains("row of one"))
+                    #expect(try answer(node, preparing: "SELECT 0 || 1", then: "SET sql_mode = PIPES_AS_CONCAT").contains("prepare it again"))
+                }
+            }
+        }
+
         @Test func `requests that never end take no more memory than all clients may`() throws {
             try Cluster.run(slaves: 0, ["limits": #"{"allRequestBytes": 33554432}"#]) { cluster in
                 let node = cluster.master

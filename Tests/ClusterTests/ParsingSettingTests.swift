@@ -5,7 +5,7 @@ extension WholeClusters {
     /// The settings under which the server parses SQL change within a session.
     @Suite struct ParsingSettings {
         private func session(_ node: NodeProcess, _ statements: [String]) throws -> Driver {
-            let driver = try Driver(node, database: "d")
+            let driver = try Driver(node, database: "d", flags: Driver.multiStatements)
             for sql in statements { try driver.run(sql) }
             return driver
         }
@@ -20,6 +20,9 @@ extension WholeClusters {
                 ("SET NAMES latin1", "SELECT HEX(CONVERT('é' USING utf8mb4))", "SET NAMES utf8mb4", "C383C2A9"),
                 ("DO 0", "SELECT 'a' = 'A'", "SET NAMES utf8mb4 COLLATE utf8mb4_bin", "1"),
                 ("DO 0", "SELECT 'a' = 'A'", "SET collation_connection = utf8mb4_bin", "1"),
+                ("SET @c = 'utf8mb4_bin'", "SELECT 'a' = 'A'", "SET collation_connection = @c", "1"),
+                ("DO 0", "SELECT 0 || 1", "SET STATEMENT max_statement_time = 9 FOR SET sql_mode = PIPES_AS_CONCAT", "1"),
+                ("DO 0", "SELECT 'a' = 'A'", "BEGIN NOT ATOMIC SET NAMES utf8mb4 COLLATE utf8mb4_bin; SELECT 1; END", "1"),
             ]
             try Cluster.runWithSchema([]) { cluster in
                 for node in [cluster.master, cluster.slave(1)] {
@@ -45,6 +48,37 @@ extension WholeClusters {
                     try driver.run("SET NAMES latin1")
                     try restoring.run()
                     #expect(try statement.run(["c"]) == ["ac"])
+                }
+            }
+        }
+
+        @Test func `a lasting change beside a temporary one is noticed`() throws {
+            let schema = ["CREATE PROCEDURE p() BEGIN SET sql_mode = ''; SELECT 1; END"]
+            let requests = [
+                "SET sql_mode = PIPES_AS_CONCAT; SET STATEMENT sql_mode = '' FOR DO 0", "SET sql_mode = PIPES_AS_CONCAT; CALL p()",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                for request in requests {
+                    let driver = try session(cluster.master, [])
+                    let statement = try driver.prepare("SELECT 0 || 1")
+                    try driver.run(request)
+                    #expect(#expect(throws: DriverError.self, "\(request)") { try statement.run() }?.number == 1615, "\(request)")
+                    #expect(try driver.prepare("SELECT 0 || 1").run() == ["01"], "\(request)")
+                }
+            }
+        }
+
+        @Test func `one text that is prepared under two collations has two meanings`() throws {
+            try Cluster.runWithSchema([]) { cluster in
+                for node in [cluster.master, cluster.slave(1)] {
+                    for state in ["DO 0", "BEGIN"] {
+                        let driver = try session(node, [state, "SET NAMES utf8mb4 COLLATE utf8mb4_general_ci"])
+                        let insensitive = try driver.prepare("SELECT 'a' = 'A'")
+                        try driver.run("SET NAMES utf8mb4 COLLATE utf8mb4_bin")
+                        #expect(try driver.prepare("SELECT 'a' = 'A'").run() == ["0"])
+                        try driver.run("SET NAMES utf8mb4 COLLATE utf8mb4_general_ci")
+                        #expect(try insensitive.run() == ["1"], "\(node.name), \(state)")
+                    }
                 }
             }
         }

@@ -52,6 +52,8 @@ package final class MariaDBConnection: ChannelHandler {
     package private(set) var sqlMode: String?
     /// The values of the tracked session variables other than `sql_mode`. A variable is missing until it has been set or read.
     package private(set) var sessionVariables: [String: String] = [:]
+    /// The number of times that the connection's collation may have changed. The server does not report the collation after SET NAMES.
+    private(set) var collationChangeCount: UInt = 0
     package private(set) var database: [UInt8]?
     /// The session that ran the last statement, whose diagnostics the connection still holds.
     package var lastSessionID: UInt64 = 0 {
@@ -329,7 +331,10 @@ package final class MariaDBConnection: ChannelHandler {
 
     private func applySessionChange(_ change: SessionChange) {
         if let mode = change.sqlMode { sqlMode = mode }
-        for (name, value) in change.variables { sessionVariables[name] = value }
+        for (name, value) in change.variables {
+            sessionVariables[name] = value
+            if name == "character_set_connection" || name == "collation_connection" { collationChangeCount += 1 }
+        }
         if let schema = change.schema { database = schema.isEmpty ? nil : schema }
     }
 

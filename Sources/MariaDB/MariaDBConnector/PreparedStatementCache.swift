@@ -24,6 +24,8 @@ struct PreparedStatementCache {
         let database: [UInt8]?
         let sqlMode: String?
         let charset: String?
+        /// See `MariaDBConnection.collationChangeCount`.
+        let collationChangeCount: UInt
         /// The client's statement ID, for a statement that may open a cursor.
         var cursorStatementID: UInt32?
 
@@ -122,7 +124,9 @@ extension MariaDBConnection {
     }
 
     private func cacheKey(_ sql: [UInt8], in schema: [UInt8]?) -> PreparedStatementCache.Key {
-        PreparedStatementCache.Key(sql: sql, database: schema, sqlMode: sqlMode, charset: sessionVariables["character_set_client"])
+        PreparedStatementCache.Key(
+            sql: sql, database: schema, sqlMode: sqlMode, charset: sessionVariables["character_set_client"],
+            collationChangeCount: collationChangeCount)
     }
 
     /// Caches a statement that the server has prepared and closes the one that it evicts.

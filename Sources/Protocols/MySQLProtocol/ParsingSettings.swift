@@ -24,17 +24,29 @@ package struct ParsingSettings: Sendable, Equatable {
     /// The statement that chose the connection's collation, or an empty text for the character set's default. The server does not report
     /// a collation.
     private var collationSQL: [UInt8]?
+    private var unknownValueCount: UInt = 0
 
     package init() {}
 
-    /// Records what the server has reported for the statement `sql`.
-    package mutating func record(_ change: SessionChange, by sql: [UInt8]) {
-        sqlMode = change.sqlMode ?? sqlMode
-        clientCharset = change.variables["character_set_client"] ?? clientCharset
+    /// Records what the server has reported for a statement.
+    ///
+    /// - Parameters:
+    ///   - literalSQL: the statement, if it assigns only literals. No other statement's text determines a collation.
+    ///   - mayBeTemporary: whether the server may have restored the reported variables since, which leaves their values unknown.
+    package mutating func record(_ change: SessionChange, literalSQL: [UInt8]?, mayBeTemporary: Bool) {
+        if let mode = change.sqlMode { sqlMode = mayBeTemporary ? unknownValue() : mode }
+        if let charset = change.variables["character_set_client"] { clientCharset = mayBeTemporary ? unknownValue() : charset }
         let ofCollation: String? = change.variables["collation_connection"].map { String($0.prefix { $0 != "_" }) }
         guard let charset = change.variables["character_set_connection"] ?? ofCollation else { return }
         connectionCharset = charset
-        collationSQL = Self.text(sql, containsAny: ["collat"]) ? sql : []
+        guard let literalSQL, !mayBeTemporary else { return collationSQL = Array(unknownValue().utf8) }
+        collationSQL = Self.text(literalSQL, containsAny: ["collat"]) ? literalSQL : []
+    }
+
+    /// Returns a value that differs from every other one. As an `sql_mode`, it is an unlisted flag.
+    private mutating func unknownValue() -> String {
+        unknownValueCount += 1
+        return "unknown \(unknownValueCount)"
     }
 
     /// Returns the variable that may give `sql` another meaning than it had under the `earlier` settings, or nil if there is none.

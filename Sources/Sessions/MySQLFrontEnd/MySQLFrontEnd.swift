@@ -37,6 +37,10 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
     private var replicaRegistration: (command: [UInt8], serverID: UInt32)?
     private var replySequence: UInt8 = 1
     var queuedRequests: [(request: ClientRequest, shape: ReplyEncoding)] = []
+    /// The prepared statement that the last queued request prepares or executes, if any.
+    private var lastQueuedStatement: ClientStatement?
+    /// A command that waits for the replies to all earlier ones.
+    private var deferredCommand: ClientCommand?
     private(set) lazy var session = service.newSession(self, replies)
 
     init(_ service: ClientService, _ channel: Channel) throws(Digests.RandomSourceError) {
@@ -122,6 +126,12 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
                 return next.request
             }
             guard case .serving = state, !replies.awaitsLocalFile else { return nil }
+            if let command = deferredCommand {
+                guard replies.hasNoPendingReplies else { return nil }
+                deferredCommand = nil
+                handleCommand(command)
+                continue
+            }
             do throws(PacketError) {
                 let capabilities = replies.capabilities
                 guard let (command, sequence) = try packetReader.next({ (ClientCommand(payload: $0, capabilities: capabilities), $1) }) else {
@@ -139,6 +149,7 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
 
     func enqueue(_ request: ClientRequest, _ shape: ReplyEncoding = .result) {
         queuedRequests.append((request, shape.withFirstSequence(at: replySequence)))
+        lastQueuedStatement = if case .preparation(let statement) = shape.kind { statement } else { shape.statement }
     }
     private func enqueue(_ sql: String, _ kind: ReplyEncoding.Kind = .result) { enqueue(.sql(Array(sql.utf8)), ReplyEncoding(kind: kind)) }
     func refuse(_ number: UInt16, _ state: String, _ message: String) {
@@ -165,6 +176,8 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
         case .resetConnection: resetSession(then: ReplyEncoding.okPacket, database: session.database)
         case .changeUser(let change): changeUser(change)
         case .prepare(let sql): prepare(sql)
+        case .execute(let id, _) where mustAwaitPreparation(of: id), .executeBulk(let id, _) where mustAwaitPreparation(of: id):
+            deferredCommand = command
         case .execute(let id, let payload): execute(id, "EXECUTE") { $0.executionValues(payload) }
         case .executeBulk(let id, let payload): execute(id, "EXECUTE") { $0.bulkValues(payload) }
         case .sendLongData(let id, let parameter, let bytes):
@@ -238,6 +251,12 @@ final class MySQLFrontEnd: ChannelHandler, FrontEnd {
             return refuse(1461, "42000", "Can't create more than max_prepared_stmt_count statements (current value: \(ClientStatements.countMax))")
         }
         enqueue(.statement(sql, .preparation), ReplyEncoding(kind: .preparation(statements.add(sql))))
+    }
+
+    /// Whether a request in between may change the database or the settings of the statement's preparation, which only its reply tells.
+    private func mustAwaitPreparation(of id: UInt32) -> Bool {
+        guard let statement = statements[id], statement.prepared == nil else { return false }
+        return statement !== lastQueuedStatement && !replies.hasNoPendingReplies
     }
 
     private func execute(_ id: UInt32, _ verb: String, _ readValues: (ClientStatement) -> StatementValues) {

@@ -14,19 +14,23 @@ struct ParsingTracker {
 
     mutating func willExecute(_ statement: Statement) {
         let kind: Classification = statement.classification
-        // The server reports the temporary values of SET STATEMENT, and not that it restores them.
-        let leavesSettings: Bool = kind.isPlainRead || kind.rowChange != nil || kind.sessionFacts.contains(.setsForStatement)
-        watchedStatement = leavesSettings && kind.statementCount == 1 ? nil : statement
+        // The server restores what SET STATEMENT or a routine assigns, so only the request's own SET has a lasting effect.
+        let mayAssign: Bool = kind.sessionFacts.contains(.setsSessionVariable) || kind.classes.contains(.opaque)
+        watchedStatement = mayAssign ? statement : nil
     }
 
     mutating func resultEnded(_ end: ResultEnd) {
         guard let statement = watchedStatement else { return }
         if !end.hasMoreResults { watchedStatement = nil }
-        // A routine's results report its own `sql_mode`.
-        guard !end.hasMoreResults || statement.classification.statementCount > 1, !end.sessionTrackingData.isEmpty,
-            let change = end.sessionTrackingData.withUnsafeBytes({ try? SessionChange(payload: $0) })
-        else { return }
-        settings.record(change, by: statement.sql)
+        let kind: Classification = statement.classification
+        guard !end.sessionTrackingData.isEmpty, let change = end.sessionTrackingData.withUnsafeBytes({ try? SessionChange(payload: $0) }) else {
+            return
+        }
+        // The server reports temporary values like lasting ones, and does not report that it restores them.
+        let mayRunRoutine: Bool = kind.sessionFacts.contains(.callsRoutine) || kind.hasCompoundStatement || kind.classes.contains(.opaque)
+        let mayBeTemporary: Bool = kind.sessionFacts.contains(.setsForStatement) || end.hasMoreResults && mayRunRoutine
+        let assignsLiterals: Bool = kind.assignments.isConstant && kind.statementCount == 1 && !mayRunRoutine
+        settings.record(change, literalSQL: assignsLiterals ? statement.sql : nil, mayBeTemporary: mayBeTemporary)
     }
 
     /// Returns an error if the statement was prepared under settings that may give it another meaning. A SET of literals is exempt,

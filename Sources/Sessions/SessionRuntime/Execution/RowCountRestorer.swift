@@ -15,8 +15,7 @@ enum RowCountRestorer {
         guard kind.sessionFacts.contains(.callsRoutine) || readsDiagnostics && !statement.readsOnlyWarnings else { return true }
         // `SessionFunctions` has replaced the calls that it could.
         let isRead = readsDiagnostics && EarlierValues(statement.sql, kind, mode: mode).readsRowCount
-        let isCompound = SQLText.firstWords(1, of: statement.sql) == "BEGIN"
-        guard isRead || isCompound || kind.sessionFacts.contains(.callsRoutine) else { return true }
+        guard isRead || kind.hasCompoundStatement || kind.sessionFacts.contains(.callsRoutine) else { return true }
         guard count <= rowsMax else { return !isRead }
         // A compound statement's count is the sum over its parts. These use no table, so they leave the warnings in place.
         let loop =

@@ -11,6 +11,8 @@ package struct Classification: Sendable, Equatable {
     package var preparations: [Preparation] = []
     /// The number of top-level statements.
     package var statementCount = 0
+    /// Whether the text runs a compound statement, such as BEGIN NOT ATOMIC … END.
+    package internal(set) var hasCompoundStatement: Bool = false
 
     /// Set if the text is a single administrative statement without a nested statement, subquery or function call. Only such a text may run with
     /// elevated privileges.

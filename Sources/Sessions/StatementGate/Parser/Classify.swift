@@ -87,6 +87,7 @@ private func mergePasses(_ one: Classification, _ other: Classification) throws(
     joined.unscopedVariableOffsets += other.unscopedVariableOffsets
     joined.endpointReferences += other.endpointReferences
     joined.readsMetadata = one.readsMetadata || other.readsMetadata
+    joined.hasCompoundStatement = one.hasCompoundStatement || other.hasCompoundStatement
     joined.assignments.formUnion(other.assignments)
     joined.globalAssignments = one.globalAssignments.filter(other.globalAssignments.contains)
     joined.rootDefinerRanges += other.rootDefinerRanges

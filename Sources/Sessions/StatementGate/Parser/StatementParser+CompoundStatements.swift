@@ -2,6 +2,7 @@
 extension StatementParser {
     /// Parses a top-level compound statement, such as BEGIN NOT ATOMIC … END.
     mutating func parseCompoundStatement() throws(ClassificationError.Reason) {
+        result.hasCompoundStatement = true
         try parseBody()
         if result.classes.isEmpty { record(.read) }
     }

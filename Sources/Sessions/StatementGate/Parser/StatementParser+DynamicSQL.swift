@@ -67,6 +67,7 @@ extension StatementParser {
         // A routine may have prepared another text under the name, so this must not remove a setting.
         if !isInBody { result.globalAssignments += inner.globalAssignments.map { GlobalAssignment(name: $0.name, isDefault: false) } }
         result.changesEvents = result.changesEvents || inner.changesEvents
+        result.hasCompoundStatement = result.hasCompoundStatement || inner.hasCompoundStatement
         if let transaction = inner.transactionVerb { recordTransactionVerb(transaction) }
         if let database = inner.database { result.database = database }
     }
