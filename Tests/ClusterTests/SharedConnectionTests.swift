@@ -240,14 +240,32 @@ extension WholeClusters {
 
         @Test func `a slave that falls behind still answers for its own statement's diagnostics`() throws {
             try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) { cluster in
-                let sessions = try (0..<4).map { _ in try Driver(cluster.slave(1), database: "d") }
+                let sessions = try (0..<6).map { _ in try Driver(cluster.slave(1), database: "d") }
                 let (counting, warned, blocker, writer) = (sessions[0], sessions[1], sessions[2], sessions[3])
-                try counting.run("SELECT SQL_CALC_FOUND_ROWS seq FROM six WHERE seq > 1 LIMIT 1")
+                let (joining, reading) = (sessions[4], sessions[5])
+                for driver in [counting, joining, reading] { try driver.run("SELECT SQL_CALC_FOUND_ROWS seq FROM six WHERE seq > 1 LIMIT 1") }
                 try warned.run("SELECT 1/0")
                 for sql in ["START TRANSACTION READ ONLY", "SELECT * FROM t"] { try blocker.run(sql) }
                 try writer.run("TRUNCATE t")
                 #expect(try counting.run("SELECT FOUND_ROWS() AS total") == ["5"])
                 #expect(try warned.run("SHOW WARNINGS") == ["Warning|1365|Division by 0"])
+                #expect(try reading.run("SELECT ROW_COUNT() AS changed") == ["-1"])
+                let error = #expect(throws: DriverError.self) { try joining.run("SELECT FOUND_ROWS(), COUNT(*) FROM t") }
+                #expect(error?.text.contains("STALE-READ") == true, "\(error)")
+            }
+        }
+
+        @Test func `a write in a slave's snapshot cannot use the slave's diagnostics`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT)", "CREATE TABLE six SELECT seq FROM seq_1_to_6"]) { cluster in
+                let driver = try Driver(cluster.slave(1), database: "d")
+                let counting = ["START TRANSACTION WITH CONSISTENT SNAPSHOT", "SELECT SQL_CALC_FOUND_ROWS seq FROM six LIMIT 1"]
+                let insert = "INSERT INTO t VALUES (FOUND_ROWS())"
+                for sql in counting + [insert, "COMMIT"] { try driver.run(sql) }
+                // A snapshot runs on the slave only if the session has chosen this level, as a dump does.
+                for sql in ["SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ"] + counting { try driver.run(sql) }
+                try driver.refused(1105, insert)
+                try driver.run("COMMIT")
+                #expect(try cluster.master.root("SELECT GROUP_CONCAT(i) FROM d.t") == "6")
             }
         }
 
