@@ -96,7 +96,7 @@ extension WholeClusters.Aftermaths {
             // Their own history was the longer one, and its position would let reads pass without waiting.
             for node in others { try waitUntil("\(node.name) has the master's position") { try node.status("applied") == forced.status("applied") } }
             let periods = others.map(\.firstSnapshotPeriod).sorted { $0.began < $1.began }
-            #expect(periods[0].ended <= periods[1].began, "\(periods)")
+            try #require(!periods[0].began.isEmpty && periods[0].ended <= periods[1].began, "\(periods)")
         }
     }
 

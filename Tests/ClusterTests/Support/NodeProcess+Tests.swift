@@ -73,11 +73,12 @@ extension NodeProcess: ReachedDatabase {
 
     var logText: String { Files.text(log) ?? "" }
 
-    /// The times in the log at which the first snapshot began and was in use. They sort as text, and are empty if they are missing.
+    /// The times in the log at which the first snapshot began to arrive and was in use. They sort as text, and are empty if they are missing.
+    /// A request that the donor refuses does not count, because the node then gives up its turn.
     var firstSnapshotPeriod: (began: Substring, ended: Substring) {
         func time(_ event: String) -> Substring {
             logText.split(separator: "\n").first { $0.contains("msg=\"\(event)\"") }?.prefix { $0 != " " } ?? ""
         }
-        return (time("taking a snapshot"), time("the snapshot is in use"))
+        return (time("receiving a snapshot"), time("the snapshot is in use"))
     }
 }
