@@ -14,7 +14,7 @@ from Harness.cluster import Node
 from .client import CONNECTION_LOST, Client
 from .contents import contents_at, differences
 from .control import StockReplica
-from .reduction import Turn, crashes_plain_server, reduce
+from .reduction import Turn, crashes_plain_server, is_sequence_default_crash, reduce
 from .schema import Profile, SchemaGenerator
 from .testbed import (
     NOT_REPEATABLE,
@@ -92,8 +92,8 @@ class Round:
             if self.profile.is_plain:
                 require(0 < 2 * self.counts["applied"] < self.counts["logged"], f"the slave did not merge its backlog: {merging(self.counts)}")
         except (CheckError, OSError) as error:
-            report = crash_report(self.master.data / "mariadb.log")
-            if report and crashes_plain_server(self.bed.cluster.home, self.schema.statements, self.blocks):
+            report, home = crash_report(self.master.data / "mariadb.log"), self.bed.cluster.home
+            if report and (is_sequence_default_crash(home, report) or crashes_plain_server(home, self.schema.statements, self.blocks)):
                 raise ServerCrashError(f"{self.history[-1][:150]}: {report[:80]}") from error
             raise CheckError(f"{self.database}: {error}\n{self.explain()}") from error
 

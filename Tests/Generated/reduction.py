@@ -88,6 +88,21 @@ class Reducer:
         return found
 
 
+def is_sequence_default_crash(home: Path, report: str) -> bool:
+    """Whether a plain server crashes with the same stack when a prepared INSERT meets another open instance of a table with a NEXTVAL default.
+
+    Repeating a history does not show this crash, because the instance depends on other connections' timing. HANDLER makes it deterministic.
+    """
+    with tempfile.TemporaryDirectory(dir=home) as directory, plain_server(Path(directory)) as server:
+        with contextlib.suppress(CheckError, OSError), Client(server) as client:
+            create(client, "crash", [
+                "CREATE SEQUENCE s", "CREATE TABLE t (id BIGINT DEFAULT NEXTVAL(s), k INT)", "CREATE TABLE u (k INT)",
+                "CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW INSERT INTO u VALUES (1)",
+                "PREPARE p FROM 'INSERT INTO t (k) VALUES (1)'", "HANDLER t OPEN", "EXECUTE p"])
+        own, other = (re.findall(r"_Z\w+", text)[:4] for text in (report, crash_report(server.with_suffix(".log"))))
+        return bool(own) and own == other
+
+
 def crashes_plain_server(home: Path, schema: list[str], blocks: list[list[Turn]]) -> bool:
     with contextlib.ExitStack() as servers:
         reducer = Reducer(home, servers)
