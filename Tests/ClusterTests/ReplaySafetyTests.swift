@@ -181,6 +181,30 @@ extension WholeClusters {
             }
         }
 
+        @Test func `the clock advances in a replay, so that no history row is lost`() throws {
+            let middles = [
+                ["SELECT SQL_CALC_FOUND_ROWS * FROM seq_1_to_2 LIMIT 1", "UPDATE h SET v = FOUND_ROWS()", "UPDATE h SET v = 3"],
+                ["UPDATE h SET v = 2; UPDATE h SET v = 3"],
+                ["BEGIN NOT ATOMIC UPDATE h SET v = 2; UPDATE h SET v = 3; END"],
+            ]
+            let schema = middles.indices.map { "CREATE TABLE h\($0) (k INT PRIMARY KEY, v INT) WITH SYSTEM VERSIONING SELECT 1 AS k, 0 AS v" }
+            try Cluster.runWithSchema(schema, Self.patient) { cluster in
+                let drivers = try middles.enumerated().map { index, middle in
+                    let driver = try Driver(cluster.slave(1), database: "d", flags: Driver.multiStatements)
+                    for sql in ["BEGIN", "UPDATE h SET v = 1"] + middle + ["UPDATE h SET v = 4"] {
+                        try driver.run(sql.replacing("UPDATE h", with: "UPDATE h\(index)"))
+                    }
+                    return driver
+                }
+                cluster.master.kill()
+                for (index, driver) in drivers.enumerated() {
+                    try driver.run("COMMIT")
+                    let history = try driver.run("SELECT v FROM h\(index) FOR SYSTEM_TIME ALL ORDER BY row_start")
+                    #expect(history == ["0", "1", "2", "3", "4"], "\(middles[index])")
+                }
+            }
+        }
+
         @Test func `the node's own queries leave the count of found rows alone`() throws {
             let schema = [counters("t"), "CREATE TABLE plain (i INT)", "CREATE SEQUENCE s"]
             try Cluster.runWithSchema(schema) { cluster in

@@ -40,6 +40,8 @@ package struct TransactionRecord {
     private(set) var entries: [Entry] = []
     /// It is false only if the server has reported that the transaction wrote nothing.
     private(set) var mayHaveWritten: Bool = false
+    /// Whether an entry runs at the time of the replay. The later ones must do so too, or the session's clock would go backwards.
+    private var mayUseReplayTime: Bool = false
     private var hasBeginStatement = false
     private var byteCount = 0
 
@@ -59,6 +61,11 @@ package struct TransactionRecord {
     /// Whether the next statement runs inside the transaction instead of under autocommit.
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
 
+    private static func ignoresTime(_ request: ReplayMachine.Request, _ kind: Classification) -> Bool {
+        let statement: Statement = Statement(request.sql, kind, form: request.form)
+        return kind.statementCount == 1 && (kind.transactionVerb != nil || statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount)
+    }
+
     /// Returns false if the transaction can no longer be replayed.
     ///
     /// - Parameter writes: the server's report on the transaction after the statement.
@@ -73,6 +80,10 @@ package struct TransactionRecord {
         if case .execution(let parameters) = request.form { byteCount += parameters.byteCount }
         mayHaveWritten = !writes.isEmpty
         hasBeginStatement = hasBeginStatement || kind.beginsTransaction && reply.error == nil
+        var values: PinnedValues = values
+        // The server reads its clock for each statement of a request, and one pin would give them all the same instant.
+        if mayUseReplayTime || kind.statementCount > 1 || kind.hasCompoundStatement { values.unixTimeMicroseconds = 0 }
+        if values.unixTimeMicroseconds == 0, !Self.ignoresTime(request, kind) { mayUseReplayTime = true }
         entries.append(Entry(sql: request.sql, form: request.form, values: values, checksum: reply.checksum))
         if !writes.contains(.unreported) {
             for index in entries.indices.reversed() {
