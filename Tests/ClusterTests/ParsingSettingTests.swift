@@ -53,13 +53,16 @@ extension WholeClusters {
         }
 
         @Test func `a lasting change beside a temporary one is noticed`() throws {
-            let schema = ["CREATE PROCEDURE p() BEGIN SET sql_mode = ''; SELECT 1; END"]
+            let schema = [
+                "CREATE PROCEDURE p() BEGIN SET sql_mode = ''; SELECT 1; END", "CREATE PROCEDURE q() PREPARE s FROM 'SET sql_mode = PIPES_AS_CONCAT'",
+            ]
             let requests = [
+                "EXECUTE s",
                 "SET sql_mode = PIPES_AS_CONCAT; SET STATEMENT sql_mode = '' FOR DO 0", "SET sql_mode = PIPES_AS_CONCAT; CALL p()",
             ]
             try Cluster.runWithSchema(schema) { cluster in
                 for request in requests {
-                    let driver = try session(cluster.master, [])
+                    let driver = try session(cluster.master, ["PREPARE s FROM 'DO 0'", "CALL q()"])
                     let statement = try driver.prepare("SELECT 0 || 1")
                     try driver.run(request)
                     #expect(#expect(throws: DriverError.self, "\(request)") { try statement.run() }?.number == 1615, "\(request)")

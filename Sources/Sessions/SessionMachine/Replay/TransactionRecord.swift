@@ -62,8 +62,10 @@ package struct TransactionRecord {
     var hasBegun: Bool { hasBeginStatement || checkpoint.isAutocommitOff }
 
     private static func ignoresTime(_ request: ReplayMachine.Request, _ kind: Classification) -> Bool {
+        // A recordable request with a transaction verb has no other statement.
+        if kind.transactionVerb != nil { return true }
         let statement: Statement = Statement(request.sql, kind, form: request.form)
-        return kind.statementCount == 1 && (kind.transactionVerb != nil || statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount)
+        return statement.readsOnlyWarnings || statement.readsOnlyDiagnosticCount
     }
 
     /// Returns false if the transaction can no longer be replayed.

@@ -15,7 +15,8 @@ struct ParsingTracker {
     mutating func willExecute(_ statement: Statement) {
         let kind: Classification = statement.classification
         // The server restores what SET STATEMENT or a routine assigns, so only the request's own SET has a lasting effect.
-        let mayAssign: Bool = kind.sessionFacts.contains(.setsSessionVariable) || kind.classes.contains(.opaque)
+        // An EXECUTE may be such a SET, because a routine may have prepared another text under its name.
+        let mayAssign: Bool = !kind.sessionFacts.isDisjoint(with: [.setsSessionVariable, .executesPrepared]) || kind.classes.contains(.opaque)
         watchedStatement = mayAssign ? statement : nil
     }
 
