@@ -11,6 +11,7 @@ from random import Random
 from Harness.checks import CheckError, require, wait
 from Harness.cluster import Node
 
+from .bundles import Bundler
 from .client import CONNECTION_LOST, Client
 from .contents import contents_at, differences
 from .control import StockReplica
@@ -32,6 +33,7 @@ from .testbed import (
 from .workload import Channel, WorkloadGenerator
 
 ROUNDS, BLOCKS, SESSIONS = 7, 250, 3
+BUNDLED_SHARE = 0.1
 HISTORY_LINES_MAX = 25
 
 
@@ -72,6 +74,7 @@ class Round:
         # The last round is plain, so that nothing in it prevents merging. The first has little besides cascades, for the same reason.
         self.profile = Profile(is_relational=number == 0, is_plain=number == ROUNDS - 1)
         self.schema = SchemaGenerator(self.dice, self.profile).generate()
+        self.bundler = Bundler(Random(f"bundles {seed} {number}"), 0 if self.profile.is_plain else BUNDLED_SHARE)
         self.master, self.delayed = bed.master(), bed.slaves()[number % 2]
         self.history: list[str] = []
         self.blocks: list[list[Turn]] = []
@@ -116,7 +119,7 @@ class Round:
             for _ in range(BLOCKS if self.schema.tables else 0):
                 number = self.dice.randrange(SESSIONS)
                 self.blocks.append([])
-                for step in generator.block():
+                for step in self.bundler.bundle(generator.block()):
                     reply = step.run(other if step.channel is Channel.OTHER else clients[number], self.database)
                     self.history.append(f"session {number}: {step}" + (f"  -- error {reply.error}" if reply.error else ""))
                     self.counts["failed" if reply.error else "succeeded"] += 1

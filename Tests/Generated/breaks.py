@@ -64,7 +64,6 @@ def insert(node: Node, autocommit: int, values: "itertools.count[int]", is_over:
     while not is_over.is_set():
         form = next(forms)
         with contextlib.suppress(CheckError, OSError), connect(node, "breaks") as client:
-            client.allow_multiple_statements()
             client.rows(f"SET autocommit = {autocommit}")
             for value in itertools.islice(values, 20):
                 form(client, value)

@@ -6,7 +6,7 @@ import contextlib
 import socket
 import struct
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from Harness.checks import require
@@ -18,8 +18,9 @@ Row = tuple[str | None, ...]
 IN_TRANS, AUTOCOMMIT, MORE_RESULTS = 1, 2, 8
 # The number that client libraries report for a connection that broke.
 CONNECTION_LOST = 2013
-# LONG_PASSWORD, LONG_FLAG, CONNECT_WITH_DB, PROTOCOL_41, TRANSACTIONS, SECURE_CONNECTION, MULTI_RESULTS, PS_MULTI_RESULTS and PLUGIN_AUTH.
-CAPABILITIES = 0x1 | 0x4 | 0x8 | 0x200 | 0x2000 | 0x8000 | 0x20000 | 0x40000 | 0x80000
+# LONG_PASSWORD, LONG_FLAG, CONNECT_WITH_DB, PROTOCOL_41, TRANSACTIONS, SECURE_CONNECTION, MULTI_STATEMENTS, MULTI_RESULTS, PS_MULTI_RESULTS and
+# PLUGIN_AUTH.
+CAPABILITIES = 0x1 | 0x4 | 0x8 | 0x200 | 0x2000 | 0x8000 | 0x10000 | 0x20000 | 0x40000 | 0x80000
 UTF8MB4_GENERAL_CI = 45
 # The binary protocol's column types that are not sent as strings.
 NUMBER_FORMATS = {1: "<b", 2: "<h", 3: "<i", 4: "<f", 5: "<d", 8: "<q", 9: "<i", 13: "<h"}
@@ -28,7 +29,7 @@ TIME_TYPES = {7, 10, 12}
 
 @dataclass
 class Reply:
-    """The answer to one request. The rows of several results are concatenated."""
+    """The answer to one request, which is its last result."""
 
     error: int = 0
     message: str = ""
@@ -37,8 +38,16 @@ class Reply:
     insert_id: int = 0
     warnings: int = 0
     status: int = 0
+    earlier: tuple[Reply, ...] = ()
+
+    @property
+    def results(self) -> tuple[Reply, ...]:
+        return *self.earlier, self
 
     def __str__(self) -> str:
+        return " | ".join(result.describe() for result in self.results)
+
+    def describe(self) -> str:
         if self.error:
             return f"error {self.error}: {self.message[:200]}"
         rows = f" rows={list(self.rows)}" if self.rows else ""
@@ -133,11 +142,6 @@ class Client:
     def ping(self) -> Reply:
         return self.request(b"\x0e")
 
-    def allow_multiple_statements(self) -> None:
-        """Sends COM_SET_OPTION, whose reply is an EOF packet."""
-        self.send(b"\x1b\0\0", 0)
-        require(self.receive()[0] == 254, "the server refused several statements in a request")
-
     def prepare(self, sql: str) -> Reply:
         try:
             self.send(b"\x16" + sql.encode(), 0)
@@ -182,27 +186,31 @@ class Client:
         return Reply(int.from_bytes(packet[1:3], "little"), packet[9:].decode(errors="replace"))
 
     def request(self, payload: bytes, is_binary: bool = False) -> Reply:
-        reply = Reply(status=MORE_RESULTS)
+        results: list[Reply] = []
         try:
             self.send(payload, 0)
-            while reply.status & MORE_RESULTS:
-                last = self.receive()
-                if last[0] not in (0, 255):
-                    last = self.read_rows(Packet(last).length(), reply, is_binary)
-                if last[0] == 255:
-                    return self.error(last)
-                packet = Packet(last, 1)
-                if last[0] == 0:
-                    reply.affected, reply.insert_id = packet.length(), packet.length()
-                    reply.status, reply.warnings = packet.integer(2), packet.integer(2)
-                else:
-                    reply.warnings, reply.status = packet.integer(2), packet.integer(2)
+            while not results or results[-1].status & MORE_RESULTS:
+                results.append(self.read_result(is_binary))
         except ConnectionError as error:
-            return Reply(CONNECTION_LOST, str(error))
+            results.append(Reply(CONNECTION_LOST, str(error)))
+        return replace(results[-1], earlier=tuple(results[:-1]))
+
+    def read_result(self, is_binary: bool) -> Reply:
+        reply, last = Reply(), self.receive()
+        if last[0] not in (0, 255):
+            last = self.read_rows(Packet(last).length(), reply, is_binary)
+        if last[0] == 255:
+            return self.error(last)
+        packet = Packet(last, 1)
+        if last[0] == 0:
+            reply.affected, reply.insert_id = packet.length(), packet.length()
+            reply.status, reply.warnings = packet.integer(2), packet.integer(2)
+        else:
+            reply.warnings, reply.status = packet.integer(2), packet.integer(2)
         return reply
 
     def read_rows(self, columns: int, reply: Reply, is_binary: bool) -> bytes:
-        """Appends one result's rows to the reply, and returns the packet that ended it."""
+        """Puts one result's rows into the reply, and returns the packet that ended it."""
         types = [self.receive()[-6] for _ in range(columns)]
         self.receive()
         rows: list[Row] = []
@@ -213,5 +221,5 @@ class Client:
                 rows.append(tuple(None if nulls >> index & 1 else packet.binary(kind) for index, kind in enumerate(types)))
             else:
                 rows.append(tuple(packet.text() for _ in types))
-        reply.rows += tuple(rows)
+        reply.rows = tuple(rows)
         return data

@@ -16,6 +16,7 @@ from random import Random
 
 from Harness.checks import CheckError, exit_on_failure, require, wait
 
+from .bundles import Bundler
 from .client import Client
 from .contents import contents_at, differences
 from .schema import Profile, Schema, SchemaGenerator
@@ -53,7 +54,7 @@ def drive(homes: list[Path], database: str, generator: WorkloadGenerator, is_ove
             roll_back_prepared(client, database)
             for _ in range(BLOCKS_PER_CONNECTION):
                 xid = f"{database}_{counts.total()}"
-                for step in generator.block():
+                for step in Bundler(generator.dice, 0.1).bundle(generator.block()):
                     if step.channel is not Channel.OTHER:
                         reply = step.run(client, xid)
                         counts["failed" if reply.error else "succeeded"] += 1

@@ -66,6 +66,11 @@ class Renaming:
 
     def reply(self, expected: Reply, found: Reply, consecutive: int) -> None:
         """A statement that draws several consecutive IDs reports the first, from which the client knows the others."""
+        require(len(expected.results) == len(found.results), "the replies differ in their number of results")
+        for pair in zip(expected.results, found.results, strict=True):
+            self.result(*pair, consecutive)
+
+    def result(self, expected: Reply, found: Reply, consecutive: int) -> None:
         def facts(reply: Reply) -> tuple[int, ...]:
             return reply.error, reply.affected, reply.warnings, reply.status & (IN_TRANS | AUTOCOMMIT)
 

@@ -15,6 +15,7 @@ from string import ascii_lowercase
 from Harness.checks import CheckError, require
 from Harness.cluster import Node
 
+from .bundles import Bundler
 from .client import Client
 from .contents import differences, read_contents
 from .schema import Profile, SchemaGenerator
@@ -22,7 +23,7 @@ from .testbed import ServerCrashError, Testbed, connect, crash_report, database_
 from .trial import Script, Trial
 from .workload import Channel, WorkloadGenerator
 
-SCRIPTS, STEPS_MIN = 10, 6
+SCRIPTS, BUNDLED_SCRIPTS, STEPS_MIN = 10, 3, 6
 RACING_SHARE = 0.2
 # A switchover that has not ended after this time waits for a transaction that it cannot move.
 BLOCKED_SECONDS = 12
@@ -30,11 +31,17 @@ REFERENCE_ATTEMPTS, REFERENCE_IDS = 2, itertools.count(1000)
 
 
 def generate(dice: Random, number: int) -> Script:
-    """The first script is plain. Each has its own table names, so that a decision by name for one script does not affect another."""
+    """The first script is plain, and the last ones have bundles. Each has its own table names, so that no decision by name affects another."""
     is_plain = number == 0
     profile = Profile(tables=(1, 2), is_plain=is_plain, is_comparable=True)
     schema = SchemaGenerator(dice, profile, prefix=ascii_lowercase[number]).generate()
-    return Script(schema, WorkloadGenerator(dice, schema, profile).session(STEPS_MIN), is_plain)
+    workload = WorkloadGenerator(dice, schema, profile)
+    if number < SCRIPTS:
+        return Script(schema, workload.session(STEPS_MIN), is_plain)
+    bundler = Bundler(dice, 0.7, with_control=dice.random() < 0.7, with_procedures=True)
+    steps = bundler.bundle(workload.setting() + workload.session(STEPS_MIN + 3))
+    schema.statements += bundler.procedures
+    return Script(schema, steps, is_plain)
 
 
 class Change:
@@ -95,7 +102,7 @@ class Change:
 
     def excuses_rebuild(self) -> bool:
         """MariaDB cannot recover an XA transaction whose master died within it, so that node may need a snapshot."""
-        was_cut = any(trial.interruption and trial.script.steps[len(trial.replies)].sql.startswith("XA") for trial in self.trials)
+        was_cut = any(trial.interruption and "XA " in trial.script.steps[len(trial.replies)].sql for trial in self.trials)
         return was_cut and "may disagree about the XA transactions" in self.old_master.log.read_text(errors="replace")
 
     def open_transactions(self) -> str:
@@ -150,7 +157,7 @@ class Change:
 
 def run(binary: str, seed: int) -> str:
     dice = Random(f"replay {seed}")
-    scripts = [generate(dice, number) for number in range(SCRIPTS)]
+    scripts = [generate(dice, number) for number in range(SCRIPTS + BUNDLED_SCRIPTS)]
     results, failures, excused = [], [], []
     with testbed(binary) as bed:
         kill = None

@@ -1,5 +1,7 @@
 """One session that suffers a change of master at one statement, and its judgement against the same session on a plain server."""
 
+import contextlib
+import itertools
 import re
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -7,6 +9,7 @@ from pathlib import Path
 from Harness.checks import CheckError, require
 from Harness.cluster import Node
 
+from .bundles import CONTROL
 from .client import AUTOCOMMIT, CONNECTION_LOST, IN_TRANS, Client, Reply
 from .contents import Contents, read_contents
 from .renaming import Renaming
@@ -19,6 +22,7 @@ FATAL = {1927, CONNECTION_LOST}
 DIAGNOSTICS_GONE = 1105
 # A session that is alone in its database never gets these errors from one server.
 INTERRUPTIONS = {1205, 1213, *FATAL}
+MAY_COMMIT = {"COMMIT", "XA", "SET", "ALTER", "BEGIN", "START"}
 # The node's own errors begin with a code.
 NODE_ERROR = re.compile(r"[A-Z]+(-[A-Z]+)+\b")
 # This is the form of an INSERT whose rows all draw their IDs.
@@ -108,31 +112,44 @@ class Trial:
     def judge(self, reference: Path, stored: Contents) -> None:
         """Raises CheckError unless the replies and the stored rows are those of one server, up to the error that interrupted the session."""
         require(not self.problem or self.interruption, self.problem)
-        try:
-            self.compare(reference, stored, self.database, extra_steps=0)
-        except CheckError:
-            if not self.may_have_run_last_step():
-                raise
-            self.compare(reference, stored, f"{self.database}_further", extra_steps=1)
+        *others, last = self.statements_that_may_have_run()
+        for count in others:
+            with contextlib.suppress(CheckError):
+                self.compare(reference, stored, count)
+                break
+        else:
+            self.compare(reference, stored, last)
         require(not self.script.is_plain or not self.interruption, "a plain transaction did not continue")
         require(not self.problem, self.problem)
 
-    def may_have_run_last_step(self) -> bool:
-        """Whether the step that failed may have been in flight, and may have left an effect without contradicting its error."""
+    def statements_that_may_have_run(self) -> range:
+        """How many statements of the step that failed may have left an effect without contradicting its reply."""
         if not self.is_racing or not self.interruption:
-            return False
+            return range(1)
+        statements = self.script.steps[len(self.replies)].statements
+        if self.interruption.error in FATAL:
+            return range(len(statements) + 1)
         # A statement that is rolled back with its transaction still leaves its non-transactional changes, as on one server.
-        is_write = self.script.steps[len(self.replies)].sql.split()[0] not in ("COMMIT", "XA", "SET", "ALTER")
-        return self.interruption.error in FATAL or (is_write and self.is_in_transaction())
+        writes = list(itertools.takewhile(lambda sql: sql.split()[0] not in MAY_COMMIT, statements))
+        return range(len(writes) + 1 if self.is_in_transaction() else 1)
 
     def is_in_transaction(self) -> bool:
-        """Whether the next statement is part of a transaction, according to the replies so far."""
-        statuses = [reply.status for step, reply in zip(self.script.steps, self.replies, strict=False)
-                    if not reply.error and step.channel in (Channel.TEXT, Channel.EXECUTE)]
-        return bool(statuses) and bool(statuses[-1] & IN_TRANS or not statuses[-1] & AUTOCOMMIT)
+        """Whether the next statement may be part of a transaction, according to the replies so far."""
+        statuses = [result.status for step, reply in zip(self.script.steps, self.replies, strict=False) for result in reply.results
+                    if not result.error and step.channel in (Channel.TEXT, Channel.EXECUTE)]
+        return bool(statuses) and bool(statuses[-1] & IN_TRANS or not statuses[-1] & AUTOCOMMIT) or self.may_have_begun_unreported()
 
-    def compare(self, reference: Path, stored: Contents, database: str, extra_steps: int) -> None:
-        contents = self.run_reference(reference, database, len(self.replies) + extra_steps)
+    def may_have_begun_unreported(self) -> bool:
+        """Whether a bundle with transaction control has failed since the last reply with a status."""
+        latest = reversed(list(zip(self.script.steps, self.replies, strict=False)))
+        unreported = itertools.takewhile(lambda pair: pair[1].error or pair[0].channel in (Channel.PREPARE, Channel.OTHER), latest)
+        return any(CONTROL.match(sql) for step, _ in unreported for sql in step.parts)
+
+    def compare(self, reference: Path, stored: Contents, extra_statements: int) -> None:
+        steps = self.script.steps[:len(self.replies)]
+        if extra_statements:
+            steps.append(self.script.steps[len(steps)].first(extra_statements))
+        contents = self.run_reference(reference, self.database + "_further" * extra_statements, steps)
         renaming, may_have_begun = Renaming(), False
         for index, (step, expected, found) in enumerate(zip(self.script.steps, self.expected, self.replies, strict=False)):
             try:
@@ -140,28 +157,33 @@ class Trial:
                 if index == self.pause and step.sql == "ROLLBACK":
                     # This may end a lost transaction, for which no server can warn that non-transactional changes remain.
                     found = replace(found, warnings=expected.warnings)
-                if "FOUND_ROWS()" in step.sql and index and self.expected[index - 1].error:
+                if "FOUND_ROWS()" in "".join(step.statements) and index and self.expected[index - 1].error and not steps[index - 1].parts:
                     # The value is undefined after a failed query. One server may even return that of an earlier session.
                     found = replace(found, rows=expected.rows)
+                if "MATCH (" in "".join(step.statements) and any("ROLLBACK TO s" in earlier.statements for earlier in steps[:index + 1]):
+                    # ROLLBACK TO may leave a change in a FULLTEXT index, unless the transaction ends up empty. A node's ID makes it non-empty.
+                    found = replace(found, rows=expected.rows, earlier=expected.earlier)
                 # With autocommit off, a PREPARE begins a transaction only if one of its sequences is not in the server's table cache.
-                may_have_begun |= step.channel is Channel.PREPARE or step.sql.startswith("PREPARE")
+                may_have_begun |= step.channel is Channel.PREPARE or any(sql.startswith("PREPARE") for sql in step.statements)
                 may_have_begun &= not expected.status & (IN_TRANS | AUTOCOMMIT) and step.sql not in ("COMMIT", "ROLLBACK")
                 if may_have_begun:
-                    found = replace(found, status=found.status & ~IN_TRANS)
-                renaming.reply(expected, found, expected.affected if FRESH_INSERT.match(step.sql) else 1)
+                    found = replace(found, status=found.status & ~IN_TRANS, earlier=tuple(
+                        replace(result, status=result.status & ~IN_TRANS | other.status & IN_TRANS)
+                        for result, other in zip(found.earlier, expected.results, strict=False)))
+                renaming.reply(expected, found, expected.affected if FRESH_INSERT.match(step.sql) and not step.parts else 1)
             except CheckError as error:
                 raise CheckError(f"statement {index + 1}: {error}") from error
         renaming.contents(contents, stored)
 
-    def run_reference(self, reference: Path, database: str, count: int) -> Contents:
-        """Runs the first steps on the plain server, except those that the node refused, and rolls back what is then open."""
+    def run_reference(self, reference: Path, database: str, steps: list[Step]) -> Contents:
+        """Runs the steps on the plain server, except those that the node refused, and rolls back what is then open."""
         accepted = [pair for pair in zip(self.script.schema.statements, self.schema_replies, strict=True) if pair[1].error != NOT_REPEATABLE]
         with Client(reference) as other:
             for (sql, found), expected in zip(accepted, create(other, database, [sql for sql, _ in accepted]), strict=True):
                 require(found.error == expected.error, f"{sql}: the node answered {found}, and one server {expected}")
             with Client(reference, database) as client:
                 self.expected = []
-                for index, step in enumerate(self.script.steps[:count]):
+                for index, step in enumerate(steps):
                     is_refused = index < len(self.replies) and self.replies[index].error == NOT_REPEATABLE
                     session = other if step.channel is Channel.OTHER else client
                     self.expected.append(self.replies[index] if is_refused else step.run(session, database))

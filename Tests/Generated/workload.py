@@ -1,7 +1,7 @@
 """Arranges statements into the transactions and other blocks of one session."""
 
 import re
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from random import Random
@@ -28,6 +28,21 @@ class Step:
     sql: str
     channel: Channel = Channel.TEXT
     parameters: tuple[Value, ...] = ()
+    # A bundle has these statements, between the two texts of its form.
+    parts: tuple[str, ...] = ()
+    form: tuple[str, str] = ("", "")
+
+    @staticmethod
+    def joining(parts: Sequence[str], form: tuple[str, str] = ("", "")) -> "Step":
+        return Step("; ".join(parts).join(form), parts=tuple(parts), form=form)
+
+    @property
+    def statements(self) -> tuple[str, ...]:
+        return self.parts or (self.sql,)
+
+    def first(self, count: int) -> "Step":
+        """The step as far as it has run if it ends after this many statements."""
+        return Step.joining(self.parts[:count], self.form) if self.parts else self
 
     def __str__(self) -> str:
         return f"{self.channel.value}{self.sql}" + (f" with {list(self.parameters)}" if self.parameters else "")
