@@ -27,6 +27,11 @@ extension Classification {
             && sessionFacts.isDisjoint(with: [.readsDiagnostics, .callsFunction, .callsRoutine, .executesPrepared, .setsForStatement])
     }
 
+    /// Whether the server may run several statements for one result. An error then says nothing about the effects of the earlier ones.
+    package var mayRunProgram: Bool {
+        hasCompoundStatement || classes.contains(.opaque) || !sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared])
+    }
+
     var writesOrControlsTransaction: Bool { isWrite || transactionVerb != nil }
 
     /// A function or a prepared statement may change data although the text looks like a query.

@@ -34,8 +34,10 @@ package final class Statement: Sendable {
     /// Whether the statement is a query, or may contain one. Other statements leave `FOUND_ROWS()` as it is.
     package var setsFoundRows: Bool {
         let kind = classification
-        if kind.statementCount > 1 || !kind.sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]) { return true }
-        guard kind.classes.isSubset(of: [StatementClasses(.read), StatementClasses(.lockingRead)]) else { return false }
+        let queries: StatementClasses = [StatementClasses(.read), StatementClasses(.lockingRead)]
+        if !kind.sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared]) { return true }
+        if kind.statementCount > 1 || kind.hasCompoundStatement { return !kind.classes.isDisjoint(with: queries) }
+        guard kind.classes.isSubset(of: queries) else { return false }
         return !kind.sessionFacts.contains(.readsDiagnostics) || !readsOnlyWarnings
     }
 

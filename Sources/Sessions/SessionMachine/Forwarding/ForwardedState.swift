@@ -6,7 +6,7 @@ package import StatementGate
 package struct ForwardedState {
 
     var settings = SessionSettings()
-    /// Whether the session switched autocommit off in a statement of its own, which can be replayed between transactions.
+    /// Whether the session has autocommit off, which can be replayed between transactions.
     var isAutocommitOff = false
     package internal(set) var lastWritePosition = Position.start
     /// The kinds of state that the session has on the master, as reported with the master's last reply.
@@ -51,10 +51,19 @@ package struct MasterSessionReport: Equatable {
         package var values: PinnedValues
         /// A master of release 0.2.0 does not report these.
         package var writes: TransactionWrites?
+        package var partialEffects: PartialEffects?
 
         package init(hasUncopiedVariables: Bool, lastInsertID: UInt64, settings: [SessionSetting], values: PinnedValues = PinnedValues()) {
             (self.hasUncopiedVariables, self.lastInsertID, self.settings, self.values) = (hasUncopiedVariables, lastInsertID, settings, values)
         }
+    }
+
+    /// The state after a request of several statements has failed. The slave cannot tell from the text which of them have run.
+    package struct PartialEffects: Equatable {
+        package let database: [UInt8]?
+        package let lastWrite: Position
+
+        package init(database: [UInt8]?, lastWrite: Position) { (self.database, self.lastWrite) = (database, lastWrite) }
     }
 
     package var pins: PinReasons

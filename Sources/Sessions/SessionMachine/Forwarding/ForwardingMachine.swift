@@ -390,13 +390,18 @@ package struct ForwardingMachine {
             recordMastersSettings(details.settings)
             if details.hasUncopiedVariables || !details.settings.isEmpty && !canCopySettings { session.hasMasterOnlySettings = true }
         }
-        guard succeeded else { return details }
-        session.preparedStatements.recordPreparations(kind)
-        if let database = kind.database { replayProgress.recordSuccess(.database(database)) }
-        if case .setAutocommit? = kind.transactionVerb {
+        if let effects = details?.partialEffects {
+            session.lastWritePosition = max(session.lastWritePosition, effects.lastWrite)
+            if kind.database != nil, let database = effects.database { replayProgress.recordSuccess(.database(database)) }
+        }
+        // Any statement of the request or of its routines may have switched autocommit, even if a later one has failed.
+        if succeeded || details?.partialEffects != nil, kind.changesSettings || kind.mayRunProgram {
             session.isAutocommitOff = session.pins.contains(.autocommitOff) && (details != nil || statement.setsOnlyAutocommit)
             replayProgress.isAutocommitOff = session.isAutocommitOff
         }
+        guard succeeded else { return details }
+        session.preparedStatements.recordPreparations(kind)
+        if let database = kind.database { replayProgress.recordSuccess(.database(database)) }
         if details == nil, kind.changesSettings && !statement.setsOnlyAutocommit || kind.sessionFacts.contains(.setsUserVariable) {
             session.hasMasterOnlySettings = true
         }

@@ -47,6 +47,8 @@ package struct SessionState {
     package var lastPinnedValues = PinnedValues()
     /// On the master: the settings that a forwarded session has made and not yet reported to its slave.
     private var unreportedSettings: [SessionSetting] = []
+    /// On the master: whether a request has failed since the last report, after some of its statements may have run.
+    package var hasUnreportedPartialEffects: Bool = false
     private(set) var snapshotPlacement = SnapshotPlacement.undecided
     private(set) var stateLoss: StateLoss?
     private var diagnostics: DiagnosticsOrigin = DiagnosticsOrigin()
@@ -106,11 +108,12 @@ package struct SessionState {
 
     /// On the master: returns the details for a forwarded session's next report.
     package mutating func takeReportDetails() -> MasterSessionReport.Details {
-        defer { unreportedSettings = [] }
+        defer { (unreportedSettings, hasUnreportedPartialEffects) = ([], false) }
         var details = MasterSessionReport.Details(
             hasUncopiedVariables: local.hasUnreplayableSettings, lastInsertID: local.lastInsertID, settings: unreportedSettings,
             values: lastPinnedValues)
         details.writes = local.transactionWrites
+        if hasUnreportedPartialEffects { details.partialEffects = .init(database: local.database, lastWrite: Position(local.lastGTID)) }
         return details
     }
 
@@ -484,6 +487,7 @@ package struct SessionState {
         let canCopySettings = local.pins.isEmpty || local.isPinnedOnlyBySettings
         guard let details = forwarding.statementEnded(statement, succeeded: succeeded, canCopySettings: canCopySettings) else { return [] }
         (local.lastInsertID, lastPinnedValues) = (details.lastInsertID, details.values)
+        if statement.classification.database != nil, let effects = details.partialEffects { local.database = effects.database }
         guard !details.settings.isEmpty, canCopySettings, let mode = forwarding.session.lexicalMode else { return [] }
         suspendConnection(autocommitOff: false, hadConnection: true)
         return [.suspendLocalConnection, .expectLexicalMode(mode)]

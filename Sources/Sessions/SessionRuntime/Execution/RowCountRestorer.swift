@@ -14,15 +14,26 @@ enum RowCountRestorer {
         let readsDiagnostics = kind.sessionFacts.contains(.readsDiagnostics)
         guard kind.sessionFacts.contains(.callsRoutine) || readsDiagnostics && !statement.readsOnlyWarnings else { return true }
         // `SessionFunctions` has replaced the calls that it could.
-        let isRead = readsDiagnostics && EarlierValues(statement.sql, kind, mode: mode).readsRowCount
+        let wanted: EarlierValues? = readsDiagnostics ? EarlierValues(statement.sql, kind, mode: mode) : nil
+        let isRead = wanted?.readsRowCount == true
         guard isRead || kind.hasCompoundStatement || kind.sessionFacts.contains(.callsRoutine) else { return true }
         guard count <= rowsMax else { return !isRead }
-        // A compound statement's count is the sum over its parts. These use no table, so they leave the warnings in place.
-        let loop =
-            mode.isOracleMode
-            ? "DECLARE v INT; BEGIN FOR i IN 1..\(count) LOOP SELECT 1 INTO v; END LOOP; END"
-            : "BEGIN NOT ATOMIC DECLARE v INT; FOR i IN 1..\(count) DO SELECT 1 INTO v LIMIT 1; END FOR; END"
-        connection.query(count < 0 ? "VALUES (1) LIMIT 1" : loop) { _ in }
+        let program: String = program(count: count, needsFoundRows: wanted?.readsFoundRows == true, isOracleMode: mode.isOracleMode)
+        connection.query(count < 0 ? "VALUES (1) LIMIT 1" : count == 0 ? "DO 0" : program) { _ in }
         return true
+    }
+
+    /// A compound statement's count is the sum over its parts. SELECT … INTO leaves the warnings in place, but resets `FOUND_ROWS()`.
+    /// VALUES … INTO does the opposite in MariaDB 10.11, whose parser deprecates it with warning 1287.
+    private static func program(count: Int64, needsFoundRows: Bool, isOracleMode: Bool) -> String {
+        func block(_ declaration: String, _ body: String) -> String {
+            isOracleMode ? "DECLARE \(declaration); BEGIN \(body); END" : "BEGIN NOT ATOMIC DECLARE \(declaration); \(body); END"
+        }
+        func loop(_ query: String) -> String {
+            block("v INT", isOracleMode ? "FOR i IN 1..\(count) LOOP \(query); END LOOP" : "FOR i IN 1..\(count) DO \(query); END FOR")
+        }
+        let keepingFoundRows: String = block("CONTINUE HANDLER FOR 1287 DO 0", "EXECUTE IMMEDIATE '\(loop("VALUES (1) LIMIT 1 INTO v"))'")
+        if needsFoundRows { return keepingFoundRows }
+        return "IF @@warning_count = 0 THEN \(keepingFoundRows); ELSE \(loop("SELECT 1 INTO v LIMIT 1")); END IF"
     }
 }

@@ -1,4 +1,5 @@
 import Authentication
+import ClusterModel
 import MariaDBConnector
 import MySQLProtocol
 import SessionMachine
@@ -38,7 +39,7 @@ struct StateReader {
     func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, done: @escaping () -> Void) {
         let (statement, kind) = (local.statement, local.classification)
         // A single SET that fails assigns nothing, but the earlier statements of a longer text have had their effect.
-        let hasAssigned = kind.changesSettings && (succeeded || kind.statementCount > 1 || kind.isWrite)
+        let hasAssigned = kind.changesSettings && (succeeded || kind.statementCount > 1 || kind.isWrite || kind.mayRunProgram)
         var names = hasAssigned ? kind.assignments.names.sorted() : []
         if hasAssigned, !kind.assignments.isCopyable {
             scope.localState.recordUnreplayableSetting()
@@ -57,7 +58,7 @@ struct StateReader {
                 scope.state.record(settings(names, found))
             } else if !names.isEmpty {
                 // A version comment may name a variable that this server lacks.
-                if statement.form.isText, kind.statementCount == 1 {
+                if statement.form.isText, kind.statementCount == 1, !kind.hasCompoundStatement {
                     scope.state.record([SessionSetting([], statement.sql)])
                 } else {
                     scope.localState.recordUnreplayableSetting()
@@ -65,6 +66,21 @@ struct StateReader {
             }
             done()
         }
+    }
+
+    /// An error packet has neither status flags nor session tracking. The server keeps its reports until a later statement sets a variable.
+    ///
+    /// - Parameter done: receives the GTID of the last commit before the error, if there was one.
+    func requestPendingReports(done: @escaping (GTID?) -> Void) {
+        let known: GTID? = lease.connection.lastGTID
+        scope.localState.savedRowCount = -1
+        lease.query("SET last_insert_id=LAST_INSERT_ID()") { _ in done(lease.connection.lastGTID == known ? nil : lease.connection.lastGTID) }
+    }
+
+    /// Whether a routine or a trigger has set a session variable. The statement's text does not name it, so it has not been read.
+    func hasHiddenSetting(after kind: Classification) -> Bool {
+        guard kind.isWrite || kind.mayChangeData, !kind.sessionFacts.contains(.setsForStatement) else { return false }
+        return lease.changedVariableNames.contains { !kind.assignments.explainsChange(of: $0) }
     }
 
     /// Corrects the connection's record of the variables that session tracking misses, or reports wrongly. The server reports the temporary
@@ -91,7 +107,7 @@ struct StateReader {
 
     private static func isConstant(_ statement: Statement) -> Bool {
         let kind = statement.classification
-        return kind.assignments.isConstant && statement.form.isText && kind.statementCount == 1 && !kind.isWrite
+        return kind.assignments.isConstant && statement.form.isText && kind.statementCount == 1 && !kind.isWrite && !kind.mayRunProgram
             && kind.sessionFacts.isDisjoint(with: [.setsUserVariable, .setsForStatement])
     }
 

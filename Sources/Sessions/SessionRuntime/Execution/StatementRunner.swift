@@ -253,11 +253,24 @@ struct StatementRunner {
         }
         // The node's own queries follow, and a client that leaves need not wait for them.
         lease.mayCommit = false
+        if case .failure = end, statement.classification.mayRunProgram, statement.statement.form.executesStatement, lease.connection.isOpen {
+            return readPartialEffects(statement, end, stream, lease)
+        }
         guard statement.options.pinnedValues?.insertID ?? 0 != 0 else { return readState(statement, end, stream, lease) }
         // DDL may have come between the first check and the statement. Now the transaction's metadata lock keeps the table as it is.
         failoverChecks(lease).mayPinInsertID(statement.statement) { isSafe in
             guard isSafe else {
                 return failAfterExecution(statement, ReplyError(.notRepeatable, "the table has changed during the replay"), stream, lease)
+            }
+            readState(statement, end, stream, lease)
+        }
+    }
+
+    private func readPartialEffects(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
+        StateReader(scope: scope, lease: lease).requestPendingReports { gtid in
+            if let gtid {
+                (stream.gtid, scope.localState.lastGTID) = (gtid, gtid)
+                environment.recordCommit(gtid)
             }
             readState(statement, end, stream, lease)
         }
@@ -345,13 +358,7 @@ struct StatementRunner {
         if result.warningCount > 0 { connection.hasDiagnostics = true }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
-        if stream.changedSession, statement.classification.mayChangeData, !statement.classification.changesSettings,
-            !facts.contains(.setsForStatement),
-            lease.hasChangedVariables
-        {
-            // A routine has set a session variable.
-            scope.localState.recordUnreplayableSetting()
-        }
+        if stream.changedSession { recordHiddenSetting(after: statement, lease) }
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.needsReset = true }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
@@ -372,6 +379,10 @@ struct StatementRunner {
         let (pins, database) = (scope.localPins, scope.localState.database)
         lease.connection.hasDiagnostics = true
         recordEffects(of: statement, on: lease.connection)
+        if statement.classification.mayRunProgram || statement.classification.statementCount > 1 {
+            scope.state.hasUnreportedPartialEffects = true
+            recordHiddenSetting(after: statement, lease)
+        }
         // The server does not report what a write committed before it failed.
         if statement.classification.isWrite { lease.connection.needsReset = true }
         scope.localState.recordFailure(statement.classification, errorNumber: error.number, pinsBefore: pins)
@@ -380,6 +391,12 @@ struct StatementRunner {
         // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
         if connections.pinnedConnection == nil, statement.statement.onlyChangesDatabase { scope.localState.database = database }
         statement.onOutcome(.failed(nil))
+    }
+
+    private func recordHiddenSetting(after statement: LocalStatement, _ lease: ConnectionLease) {
+        guard StateReader(scope: scope, lease: lease).hasHiddenSetting(after: statement.classification) else { return }
+        scope.localState.recordUnreplayableSetting()
+        scope.localState.functionAssignedVariables()
     }
 
     private func explained(_ error: DatabaseError, _ statement: LocalStatement) -> ReplyError {

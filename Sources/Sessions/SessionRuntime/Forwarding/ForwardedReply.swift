@@ -217,6 +217,10 @@ extension MasterSessionReport {
             details.settings.append(SessionSetting(Set(variables), [UInt8](try reader.lengthEncodedString())))
         }
         if !reader.unreadBytes.isEmpty { details.writes = TransactionWrites(rawValue: try reader.integer(UInt8.self)) }
+        if !reader.unreadBytes.isEmpty {
+            let name: [UInt8] = [UInt8](try reader.lengthEncodedString())
+            details.partialEffects = PartialEffects(database: name.isEmpty ? nil : name, lastWrite: Position(GTID(try reader.lengthEncodedText())))
+        }
         self.details = details
     }
 
@@ -232,7 +236,11 @@ extension MasterSessionReport {
             bytes.append(lengthEncoded: Array(setting.variables.sorted().joined(separator: ",").utf8))
             bytes.append(lengthEncoded: setting.sql)
         }
-        if let writes = details.writes { bytes.append(writes.rawValue) }
+        guard let writes = details.writes else { return bytes }
+        bytes.append(writes.rawValue)
+        guard let effects = details.partialEffects else { return bytes }
+        bytes.append(lengthEncoded: effects.database ?? [])
+        bytes.append(text: effects.lastWrite.description)
         return bytes
     }
 }

@@ -27,6 +27,9 @@ package struct VariableAssignments: Sendable, Equatable {
         !changesCompletion && names.isDisjoint(with: Self.consumedNames) && (isConstant || names.isDisjoint(with: Self.unreadableNames))
     }
 
+    /// Whether a new value of the variable is known without further reading.
+    package func explainsChange(of name: String) -> Bool { name == "autocommit" || names.contains(Self.canonicalName(name)) }
+
     static func changesCompletion(_ name: String, to literal: String?) -> Bool {
         name == "completion_type" && !["0", "no_chain", "default"].contains(literal)
     }
