@@ -15,8 +15,8 @@ from . import admin, apply, breaks, kills, replay
 from .testbed import ServerCrashError
 
 ORACLES: dict[str, Callable[[str, int], str]] = {"apply": apply.run, "replay": replay.run, "admin": admin.run, "breaks": breaks.run}
-# In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), an upsert that is
-# replayed onto other rows (replay 32), and a GTID with a slave's server ID (admin 1). After changing the generator, check that they still do.
+# In release 0.2.0, these seeds find a crash in a merged cascade (apply 7), a slave that an XA transaction stops (apply 2), and an upsert that is
+# replayed onto other rows (replay 32). After changing the generator, check that they still do.
 DEFAULT_SEEDS = {"apply": [7, 2], "replay": [32], "admin": [1], "breaks": [1]}
 
 
