@@ -38,6 +38,13 @@ import Testing
         #expect(session.send(insert) == [.error(.masterConnectionLost)])
     }
 
+    @Test func `a COMMIT is not sent to a master that has stepped down`() {
+        var session = writing()
+        session.refusesCommitID = true
+        #expect(session.send("COMMIT").first?.error?.isRolledBack == true)
+        #expect(session.runs.count == 2)
+    }
+
     @Test func `the rest of a lost transaction is refused until the client ends it`() {
         for ending in ["ROLLBACK", "BEGIN"] {
             var session = writing()

@@ -31,6 +31,8 @@ struct SimulatedSession {
     var machine = SessionMachine(roleChanges: 0)
     var node = NodeConditions()
     var fault: Fault?
+    /// Whether the master has stepped down, and refuses a commit's ID although it still reports the transaction.
+    var refusesCommitID = false
     /// The writes that the server reports for each statement, besides those that its text shows.
     var hiddenWrites: TransactionWrites = []
     /// Whether the master reports more than release 0.1.0 does.
@@ -180,7 +182,9 @@ struct SimulatedSession {
         } else if fault == .lostBeforeSending {
             failure = fault.take()
         }
-        if failure == nil || failure == .lostAfterReplying {
+        if case .commitID = step, refusesCommitID {
+            _ = machine.state.forwarding.replyPartReceived(.error(ReplyError(.notMaster, "test")))
+        } else if failure == nil || failure == .lostAfterReplying {
             _ = machine.state.forwarding.replyPartReceived(.result(ResultEnd(position: masterPosition)))
         }
         guard failure == nil else { return machine.state.forwarding.connectionLost(reason: "test") }

@@ -243,6 +243,8 @@ package struct ForwardingMachine {
     /// If the ID could not be stored, the COMMIT goes ahead without it, unless the failure ended the transaction.
     private mutating func commitIDStored(_ id: TransactionID, error: ReplyError?) -> [Action] {
         if error == nil { currentExchange?.commitID = id }
+        // The COMMIT would fail there, and its outcome would then be unknown without need.
+        if error?.code == .node(.notMaster) { return abandonConnection(reason: "the node there is no longer master") }
         guard var error, !session.pins.contains(.transaction) else { return sendNextStep() }
         if error.code == .node(.connectionLost) { return finishExchange(.stateLost) }
         (unrecordedLostPins, error.isRolledBack) = ([], true)
