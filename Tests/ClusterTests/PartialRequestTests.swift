@@ -65,21 +65,41 @@ extension WholeClusters {
             }
         }
 
-        @Test func `a routine's setting is never dropped silently at a switchover`() throws {
+        @Test func `a transaction that a failed statement has committed is not reported as rolled back`() throws {
+            let failures: [(UInt32, String)] = [(1050, "CREATE TABLE t (i INT)"), (1146, "TRUNCATE missing"), (1146, "LOCK TABLES missing WRITE")]
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT)"]) { cluster in
+                for node in [cluster.master, cluster.slave(2)] {
+                    let drivers = try failures.map { number, sql in
+                        let driver = try session(node)
+                        for sql in ["BEGIN", "INSERT INTO t VALUES (1)"] { try driver.run(sql) }
+                        try driver.refused(number, sql)
+                        return driver
+                    }
+                    if node === cluster.master { try cluster.switchOver(to: cluster.slave(1)) } else { cluster.slave(1).kill() }
+                    for driver in drivers { try driver.run("COMMIT") }
+                }
+                #expect(try session(cluster.slave(2)).run("SELECT COUNT(*) FROM t FOR UPDATE") == ["6"])
+            }
+        }
+
+        @Test func `a routine's setting reaches the master, and survives a switchover`() throws {
             let schema = [
                 "CREATE PROCEDURE zoned() SET time_zone = '+05:00'", "CREATE PROCEDURE failing() BEGIN CALL zoned(); \(Self.failure); END",
+                "CREATE FUNCTION zone() RETURNS INT BEGIN SET time_zone = '+05:00'; RETURN 1; END",
+                "CREATE FUNCTION failing_zone() RETURNS INT BEGIN DO zone(); \(Self.failure); RETURN 1; END", "CREATE TABLE failing_rows (i INT)",
+                "CREATE TRIGGER g BEFORE INSERT ON failing_rows FOR EACH ROW CALL failing()", "CREATE TABLE t SELECT 1 AS i",
             ]
             try Cluster.runWithSchema(schema) { cluster in
-                let requests = ["CALL zoned()", "CALL zoned(); COMMIT", "SET sql_select_limit = 9; CALL zoned()", "CALL failing()"]
+                let requests = [
+                    "CALL zoned()", "CALL zoned(); COMMIT", "SET sql_select_limit = 9; CALL zoned()", "CALL failing()", "SELECT zone()",
+                    "SELECT failing_zone()", "INSERT INTO failing_rows VALUES (1)",
+                ]
                 let sessions = try [cluster.master, cluster.slave(2)].flatMap { node in try requests.map { ($0, try session(node)) } }
                 for (sql, driver) in sessions { try run(sql, driver) }
-                try cluster.switchOver(to: cluster.slave(1))
-                for (sql, driver) in sessions {
-                    do throws(DriverError) {
-                        let zone = try driver.run("SELECT @@time_zone")
-                        #expect(zone == ["+05:00"], "\(sql)")
-                    } catch {
-                        #expect(error.number == 1927, "\(sql): \(error)")
+                for isAfterSwitchover in [false, true] {
+                    if isAfterSwitchover { try cluster.switchOver(to: cluster.slave(1)) }
+                    for (sql, driver) in sessions {
+                        for lock in ["", " FOR UPDATE"] { #expect(try driver.run("SELECT @@time_zone FROM t\(lock)") == ["+05:00"], "\(sql)") }
                     }
                 }
             }

@@ -27,7 +27,7 @@ extension Classification {
             && sessionFacts.isDisjoint(with: [.readsDiagnostics, .callsFunction, .callsRoutine, .executesPrepared, .setsForStatement])
     }
 
-    /// Whether the server may run several statements for one result. An error then says nothing about the effects of the earlier ones.
+    /// Whether the server may run several statements for one result.
     package var mayRunProgram: Bool {
         hasCompoundStatement || classes.contains(.opaque) || !sessionFacts.isDisjoint(with: [.callsRoutine, .executesPrepared])
     }

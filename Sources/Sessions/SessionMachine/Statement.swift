@@ -51,6 +51,11 @@ package final class Statement: Sendable {
         return (kind.changesSettings || onlyChangesDatabase) && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
     }
 
+    /// Whether a part of the statement may have committed or changed the session before an error.
+    package var mayFailWithEffects: Bool {
+        form.executesStatement && (classification.mayCommit || classification.mayRunProgram || classification.statementCount > 1)
+    }
+
     /// Whether the statement is a single USE.
     package var onlyChangesDatabase: Bool { classification.database != nil && classification.statementCount == 1 }
 

@@ -58,7 +58,7 @@ package struct MasterSessionReport: Equatable {
         }
     }
 
-    /// The state after a request of several statements has failed. The slave cannot tell from the text which of them have run.
+    /// The state after a request has failed. The slave cannot tell from the text how much of it has run.
     package struct PartialEffects: Equatable {
         package let database: [UInt8]?
         package let lastWrite: Position

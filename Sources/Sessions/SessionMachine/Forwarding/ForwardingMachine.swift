@@ -289,6 +289,10 @@ package struct ForwardingMachine {
             let mayHaveState = current.isStatement || session.isLossUnreported || session.hasUnreplayableState
             if current.isStatement { session.isAutocommitOff = false }
             unrecordedLostPins = abandonState().union(mayHaveState ? .transaction : [])
+            // A statement that fails may have committed first, so its transaction must not be reported as rolled back.
+            if case .statement(let sent)? = current.steps.first, current.error != nil, sent.classification.mayCommitTransaction {
+                unrecordedLostPins.insert(.variables)
+            }
             session.isLossUnreported = mayHaveState
             return [.disconnect] + finishExchange(Self.outcome(end))
         }

@@ -135,6 +135,7 @@ package struct LocalState {
         if !connection.resources.mayHaveTemporaryTables { connection.pins.remove(.temporaryTables) }
     }
 
+    package mutating func routineSetVariables() { connection.pins.insert(.variables) }
     package mutating func functionAssignedVariables() { connection.pins.insert(.assignedVariables) }
 
     /// Removes the pin that `recordExecution` added for a routine.

@@ -47,7 +47,7 @@ package struct SessionState {
     package var lastPinnedValues = PinnedValues()
     /// On the master: the settings that a forwarded session has made and not yet reported to its slave.
     private var unreportedSettings: [SessionSetting] = []
-    /// On the master: whether a request has failed since the last report, after some of its statements may have run.
+    /// On the master: whether a request has failed since the last report, after a part of it may have run.
     package var hasUnreportedPartialEffects: Bool = false
     private(set) var snapshotPlacement = SnapshotPlacement.undecided
     private(set) var stateLoss: StateLoss?

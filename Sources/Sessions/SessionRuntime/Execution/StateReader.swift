@@ -36,15 +36,19 @@ struct StateReader {
         }
     }
 
-    func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, done: @escaping () -> Void) {
+    func read(after local: LocalStatement, succeeded: Bool, readsInsertID: Bool, hiddenNames: [String], done: @escaping () -> Void) {
         let (statement, kind) = (local.statement, local.classification)
         // A single SET that fails assigns nothing, but the earlier statements of a longer text have had their effect.
         let hasAssigned = kind.changesSettings && (succeeded || kind.statementCount > 1 || kind.isWrite || kind.mayRunProgram)
-        var names = hasAssigned ? kind.assignments.names.sorted() : []
-        if hasAssigned, !kind.assignments.isCopyable {
+        var assignments: VariableAssignments = hasAssigned ? kind.assignments : VariableAssignments()
+        assignments.addHidden(hiddenNames)
+        if !hiddenNames.isEmpty { scope.localState.routineSetVariables() }
+        var names = assignments.names.sorted()
+        // A slave sets the access mode of its own connections, so that value may not be the session's.
+        if !assignments.isCopyable || hiddenNames.contains(where: { $0.hasPrefix("t") && $0.hasSuffix("_read_only") }) {
             scope.localState.recordUnreplayableSetting()
             names = []
-        } else if !names.isEmpty, Self.isConstant(statement) {
+        } else if !names.isEmpty, hiddenNames.isEmpty, Self.isConstant(statement) {
             scope.state.record([SessionSetting(kind.assignments.names, statement.sql)])
             return done()
         }
@@ -58,7 +62,7 @@ struct StateReader {
                 scope.state.record(settings(names, found))
             } else if !names.isEmpty {
                 // A version comment may name a variable that this server lacks.
-                if statement.form.isText, kind.statementCount == 1, !kind.hasCompoundStatement {
+                if statement.form.isText, kind.statementCount == 1, !kind.hasCompoundStatement, hiddenNames.isEmpty {
                     scope.state.record([SessionSetting([], statement.sql)])
                 } else {
                     scope.localState.recordUnreplayableSetting()
@@ -77,10 +81,10 @@ struct StateReader {
         lease.query("SET last_insert_id=LAST_INSERT_ID()") { _ in done(lease.connection.lastGTID == known ? nil : lease.connection.lastGTID) }
     }
 
-    /// Whether a routine or a trigger has set a session variable. The statement's text does not name it, so it has not been read.
-    func hasHiddenSetting(after kind: Classification) -> Bool {
-        guard kind.isWrite || kind.mayChangeData, !kind.sessionFacts.contains(.setsForStatement) else { return false }
-        return lease.changedVariableNames.contains { !kind.assignments.explainsChange(of: $0) }
+    /// Returns the session variables that a routine or a trigger has set.
+    func hiddenNames(after kind: Classification) -> [String] {
+        guard kind.isWrite || kind.mayChangeData, !kind.sessionFacts.contains(.setsForStatement) else { return [] }
+        return lease.changedVariableNames.filter { !kind.assignments.explainsChange(of: $0) }
     }
 
     /// Corrects the connection's record of the variables that session tracking misses, or reports wrongly. The server reports the temporary

@@ -253,9 +253,19 @@ struct StatementRunner {
         }
         // The node's own queries follow, and a client that leaves need not wait for them.
         lease.mayCommit = false
-        if case .failure = end, statement.classification.mayRunProgram, statement.statement.form.executesStatement, lease.connection.isOpen {
-            return readPartialEffects(statement, end, stream, lease)
+        guard case .failure = end, statement.statement.mayFailWithEffects else { return checkPinnedInsertID(statement, end, stream, lease) }
+        scope.state.hasUnreportedPartialEffects = true
+        guard lease.connection.isOpen else { return readState(statement, end, stream, lease) }
+        StateReader(scope: scope, lease: lease).requestPendingReports { gtid in
+            if let gtid {
+                (stream.gtid, scope.localState.lastGTID) = (gtid, gtid)
+                environment.recordCommit(gtid)
+            }
+            checkPinnedInsertID(statement, end, stream, lease)
         }
+    }
+
+    private func checkPinnedInsertID(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         guard statement.options.pinnedValues?.insertID ?? 0 != 0 else { return readState(statement, end, stream, lease) }
         // DDL may have come between the first check and the statement. Now the transaction's metadata lock keeps the table as it is.
         failoverChecks(lease).mayPinInsertID(statement.statement) { isSafe in
@@ -266,21 +276,14 @@ struct StatementRunner {
         }
     }
 
-    private func readPartialEffects(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
-        StateReader(scope: scope, lease: lease).requestPendingReports { gtid in
-            if let gtid {
-                (stream.gtid, scope.localState.lastGTID) = (gtid, gtid)
-                environment.recordCommit(gtid)
-            }
-            readState(statement, end, stream, lease)
-        }
-    }
-
     private func readState(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         let (connection, succeeded) = (lease.connection, (try? end.get()) != nil)
         let readsInsertID = StateReader.mayHaveChangedInsertID(
             statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
-        guard readsInsertID || statement.classification.changesSettings, connection.isOpen else {
+        let reader: StateReader = StateReader(scope: scope, lease: lease)
+        let hiddenNames: [String] = stream.changedSession || !succeeded ? reader.hiddenNames(after: statement.classification) : []
+        guard readsInsertID || statement.classification.changesSettings || !hiddenNames.isEmpty, connection.isOpen else {
+            if !hiddenNames.isEmpty { scope.localState.recordUnreplayableSetting() }
             return readUntrackedVariables(statement, end, stream, lease)
         }
         // If the query fails, the reply's insert ID is the best that is known.
@@ -288,7 +291,7 @@ struct StatementRunner {
             (scope.localState.lastInsertID, connection.insertID) = (stream.insertID, stream.insertID)
             connection.insertIDOwner = scope.identity.clientNumber
         }
-        StateReader(scope: scope, lease: lease).read(after: statement, succeeded: succeeded, readsInsertID: readsInsertID) {
+        reader.read(after: statement, succeeded: succeeded, readsInsertID: readsInsertID, hiddenNames: hiddenNames) {
             readUntrackedVariables(statement, end, stream, lease)
         }
     }
@@ -321,7 +324,16 @@ struct StatementRunner {
 
     private func awaitQuorumAndReply(_ statement: LocalStatement, _ end: ReplyStream.End, _ stream: ReplyStream, _ lease: ConnectionLease) {
         switch end {
-        case .failure(let error): handleDatabaseError(statement, error, stream, lease)
+        case .failure(let error):
+            // Without the server's report, it is unknown whether the statement committed the transaction before it failed.
+            if !lease.connection.isOpen, !error.lostConnection, statement.classification.mayCommitTransaction {
+                return handleDatabaseError(statement, .closed, stream, lease)
+            }
+            guard let gtid = stream.gtid, !error.lostConnection else { return handleDatabaseError(statement, error, stream, lease) }
+            // A later COMMIT finds nothing to wait for, and yet acknowledges these writes.
+            lease.awaitQuorum(Position(gtid)) { failure in
+                if let failure { failAfterExecution(statement, failure, stream, lease) } else { handleDatabaseError(statement, error, stream, lease) }
+            }
         case .success(let result):
             // A connection that broke during the node's own queries took the statement's transaction with it. A GTID then covers only
             // the changes of non-transactional tables and sequences.
@@ -358,7 +370,6 @@ struct StatementRunner {
         if result.warningCount > 0 { connection.hasDiagnostics = true }
         executor.sharedReads.recordReadSpeed(from: statement, stream, result)
         recordEffects(of: statement, on: connection)
-        if stream.changedSession { recordHiddenSetting(after: statement, lease) }
         if scope.localState.recordSuccess(statement.classification, changedSession: stream.changedSession) { connection.needsReset = true }
         releasePins(after: statement, stream, lease, succeeded: true)
         if facts.contains(.setsReadWriteMode) { connections.makeReadOnlyOnSlave(connection) }
@@ -379,11 +390,7 @@ struct StatementRunner {
         let (pins, database) = (scope.localPins, scope.localState.database)
         lease.connection.hasDiagnostics = true
         recordEffects(of: statement, on: lease.connection)
-        if statement.classification.mayRunProgram || statement.classification.statementCount > 1 {
-            scope.state.hasUnreportedPartialEffects = true
-            recordHiddenSetting(after: statement, lease)
-        }
-        // The server does not report what a write committed before it failed.
+        // A failed write may have left state that the server does not report.
         if statement.classification.isWrite { lease.connection.needsReset = true }
         scope.localState.recordFailure(statement.classification, errorNumber: error.number, pinsBefore: pins)
         releasePins(after: statement, stream, lease, succeeded: false)
@@ -391,12 +398,6 @@ struct StatementRunner {
         // A failed USE leaves a pooled connection in its previous database, which may be another session's. Restore this session's own.
         if connections.pinnedConnection == nil, statement.statement.onlyChangesDatabase { scope.localState.database = database }
         statement.onOutcome(.failed(nil))
-    }
-
-    private func recordHiddenSetting(after statement: LocalStatement, _ lease: ConnectionLease) {
-        guard StateReader(scope: scope, lease: lease).hasHiddenSetting(after: statement.classification) else { return }
-        scope.localState.recordUnreplayableSetting()
-        scope.localState.functionAssignedVariables()
     }
 
     private func explained(_ error: DatabaseError, _ statement: LocalStatement) -> ReplyError {

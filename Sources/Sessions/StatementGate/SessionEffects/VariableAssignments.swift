@@ -22,6 +22,8 @@ package struct VariableAssignments: Sendable, Equatable {
     /// move such a session to another connection.
     private var changesCompletion: Bool = false
 
+    package init() {}
+
     /// Whether another connection can be given the same values.
     package var isCopyable: Bool {
         !changesCompletion && names.isDisjoint(with: Self.consumedNames) && (isConstant || names.isDisjoint(with: Self.unreadableNames))
@@ -29,6 +31,9 @@ package struct VariableAssignments: Sendable, Equatable {
 
     /// Whether a new value of the variable is known without further reading.
     package func explainsChange(of name: String) -> Bool { name == "autocommit" || names.contains(Self.canonicalName(name)) }
+
+    /// Adds variables that the server has reported as changed, although the text does not name them.
+    package mutating func addHidden(_ names: [String]) { for name in names { add(name, literal: nil) } }
 
     static func changesCompletion(_ name: String, to literal: String?) -> Bool {
         name == "completion_type" && !["0", "no_chain", "default"].contains(literal)
