@@ -15,6 +15,8 @@ UNHANDLED = re.compile("RETURNING|^EXECUTE")
 CONTROL = re.compile(r"BEGIN$|START |COMMIT|ROLLBACK$|XA |SET (autocommit|(SESSION )?TRANSACTION)")
 # An error packet reports neither the status nor the settings that the statements before it have left.
 FAILURE = "SIGNAL SQLSTATE '45000'"
+# This statement commits the open transaction, and then fails.
+FAILING_DDL = "TRUNCATE missing"
 STATEMENTS_MAX = 3
 
 
@@ -33,6 +35,8 @@ class Bundler:
             while rest and len(parts) < limit and self.may_follow(parts, rest[0]):
                 parts.append(rest.pop(0).sql)
             result.append(self.join(parts) if parts else rest.pop(0))
+            if self.with_control and rest and self.dice.random() < 0.1:
+                rest.insert(0, Step(FAILING_DDL))
         return result
 
     def may_follow(self, parts: list[str], step: Step) -> bool:

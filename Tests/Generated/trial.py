@@ -22,7 +22,7 @@ FATAL = {1927, CONNECTION_LOST}
 DIAGNOSTICS_GONE = 1105
 # A session that is alone in its database never gets these errors from one server.
 INTERRUPTIONS = {1205, 1213, *FATAL}
-MAY_COMMIT = {"COMMIT", "XA", "SET", "ALTER", "BEGIN", "START"}
+MAY_COMMIT = {"COMMIT", "XA", "SET", "ALTER", "TRUNCATE", "BEGIN", "START"}
 # The node's own errors begin with a code.
 NODE_ERROR = re.compile(r"[A-Z]+(-[A-Z]+)+\b")
 # This is the form of an INSERT whose rows all draw their IDs.
