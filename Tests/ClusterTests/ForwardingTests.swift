@@ -153,6 +153,8 @@ extension WholeClusters {
                 #expect(try client.value("SELECT LASTVAL(d.s)") == own)
                 #expect(try client.value("SELECT @@server_id") == here, "other reads stay on the slave")
                 let newcomer = try cluster.slave(1).connect()
+                // This clears its connection on the master, which another session may have used.
+                #expect(try newcomer.value("SELECT LASTVAL(d.s) FOR UPDATE") == nil)
                 try newcomer.ok("INSERT INTO d.t (v) VALUES ('x')")
                 #expect(try newcomer.value("SELECT PREVIOUS VALUE FOR d.s") == nil)
                 let gtid = try #require(try client.ok("INSERT INTO d.t (v) VALUES ('x')").gtid)

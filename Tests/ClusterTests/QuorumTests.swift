@@ -11,7 +11,8 @@ extension WholeClusters {
         private func run(_ replication: String = #"{"ackTimeoutMs": 1500}"#, _ body: (Cluster, Client) throws -> Void) throws {
             try Cluster.run(["replication": replication]) { cluster in
                 let client = try cluster.master.connect()
-                try client.ok("CREATE DATABASE d")
+                // A slave receives the log before the master counts it for the quorum.
+                try waitUntil("the master accepts writes") { (try? client.ok("CREATE DATABASE IF NOT EXISTS d")) != nil }
                 try client.ok("CREATE TABLE d.t (v INT PRIMARY KEY)")
                 try cluster.waitForSlaves()
                 try body(cluster, client)
