@@ -67,6 +67,8 @@ package struct Classification: Sendable, Equatable {
     package internal(set) var dynamicText: DynamicText?
     /// The earlier values that the text of dynamic SQL reads, if it is known and reads any.
     var dynamicReads: EarlierValues?
+    /// The sequences whose last value any dynamic SQL of the text reads. It is nil if they are unknown.
+    var dynamicSequences: [EarlierValues.Sequence]? = []
 
     package struct DynamicText: Sendable, Hashable {
         /// The offset of the statement, after the FOR of any SET STATEMENT.

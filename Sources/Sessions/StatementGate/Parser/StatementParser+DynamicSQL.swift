@@ -62,6 +62,9 @@ extension StatementParser {
         result.classes.formUnion(inner.classes)
         result.sessionFacts.formUnion(inner.sessionFacts)
         result.dynamicReads = inner.dynamicReads
+        if inner.sessionFacts.contains(.readsLastSequenceValue) {
+            result.dynamicSequences = result.dynamicSequences.flatMap { known in inner.dynamicReads?.sequences.map { known + $0 } }
+        }
         mergeDeterminism(inner.determinism)
         result.assignments.addIndirect(inner.assignments)
         // A routine may have prepared another text under the name, so this must not remove a setting.

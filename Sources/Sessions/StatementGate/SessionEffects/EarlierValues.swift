@@ -21,7 +21,8 @@ package struct EarlierValues: Equatable, Sendable {
         }
         guard let tokens, !kind.sessionFacts.contains(.executesPrepared), !tokens.hasWords("execute", "immediate", at: 0) else {
             (readsRowCount, readsFoundRows) = (kind.sessionFacts.contains(.readsDiagnostics), kind.sessionFacts.contains(.readsDiagnostics))
-            if kind.sessionFacts.contains(.readsLastSequenceValue) { sequences = nil }
+            guard kind.sessionFacts.contains(.readsLastSequenceValue) else { return }
+            sequences = tokens.flatMap { tokens in kind.dynamicSequences.map { $0 + Self.sequencesReadFirst(in: tokens) } }
             return
         }
         // A stored definition evaluates nothing now, unless it is CREATE TABLE … SELECT.
@@ -33,10 +34,15 @@ package struct EarlierValues: Equatable, Sendable {
         let start = call.map { call in tokens.indices.last { $0 < call && tokens.isCharacter($0, ";") } ?? 0 }
         readsFoundRows = start.map { !(0..<$0).contains { ["select", "show", "call", "execute"].contains(tokens.word($0)) } } ?? false
         readsOnlyFoundRows = call != nil && !tokens.indices.contains { ["warning_count", "error_count"].contains(tokens.name($0)) }
-        var known = Set<Sequence>()
-        for index in tokens.indices {
-            guard let (sequence, isAdvanced) = Self.sequenceUse(at: index, tokens), known.insert(sequence).inserted, !isAdvanced else { continue }
-            sequences?.append(sequence)
+        // EXECUTE IMMEDIATE may follow other statements.
+        sequences = kind.dynamicSequences.map { $0 + Self.sequencesReadFirst(in: tokens) }
+    }
+
+    private static func sequencesReadFirst(in tokens: TokenBuffer) -> [Sequence] {
+        var known: Set<Sequence> = []
+        return tokens.indices.compactMap { index in
+            guard let (sequence, isAdvanced) = sequenceUse(at: index, tokens), known.insert(sequence).inserted, !isAdvanced else { return nil }
+            return sequence
         }
     }
 
