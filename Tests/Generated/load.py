@@ -24,7 +24,7 @@ from .testbed import PATIENCE_SECONDS, crash_report, create, create_marks, has_m
 from .trial import is_interruption
 from .workload import Channel, WorkloadGenerator
 
-PROFILE = Profile(has_nontransactional=False, bulk_rows=200)
+PROFILE = Profile(has_nontransactional=False, prepares_sequence_defaults=False, bulk_rows=200)
 # The campaign measures how fast the cluster recovers, so this load stays light.
 PAUSE_SECONDS = 0.1
 BLOCKS_PER_CONNECTION = 50

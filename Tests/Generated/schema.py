@@ -37,6 +37,8 @@ class Profile:
     is_comparable: bool = False
     # MyISAM and Aria tables are not crash-safe, so a test that kills databases at any moment leaves them out.
     has_nontransactional: bool = True
+    # A prepared INSERT that uses a NEXTVAL default may crash a plain server too. Only an oracle that can give up its seed should send one.
+    prepares_sequence_defaults: bool = True
     bulk_rows: int = 1500
 
 

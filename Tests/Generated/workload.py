@@ -93,12 +93,17 @@ class WorkloadGenerator:
     def send(self, sql: str) -> list[Step]:
         """Sends a statement as text, as a binary prepared statement or as an SQL prepared statement."""
         literals, marked, way = LITERAL.findall(sql), LITERAL.sub("?", sql), self.dice.random()
+        if not self.profile.prepares_sequence_defaults and self.may_use_sequence_default(sql):
+            return text(sql)
         if way < 0.15:
             return [Step(marked, Channel.PREPARE), Step(marked, Channel.EXECUTE, tuple(map(parameter, literals)))]
         if way < 0.2 and not self.profile.is_plain:
             quoted, name = marked.replace("'", "''"), f"p{self.statements.next_serial()}"
             return text(f"PREPARE {name} FROM '{quoted}'", f"EXECUTE {name}" + (f" USING {', '.join(literals)}" if literals else ""))
         return text(sql)
+
+    def may_use_sequence_default(self, sql: str) -> bool:
+        return sql.startswith(("INSERT", "REPLACE")) and any(table.name in sql and "NEXTVAL" in table.definition for table in self.schema.tables)
 
     def action(self) -> list[Step]:
         """A write, a read, or a use of a value that an earlier statement left in the session."""
