@@ -86,6 +86,9 @@ class Change:
                 for trial in self.trials:
                     trial.is_racing |= trial.pauses_in_transaction and not trial.script.is_plain
                 resume([trial for trial in self.trials if trial.is_racing])
+                # A bundle may end one transaction and begin the circular one. The switchover must then give up, and the next one succeed.
+                if not wait([change], BLOCKED_SECONDS).done and any(trial.awaits_other_client for trial in self.trials) and change.exception():
+                    change = pool.submit(self.change_master)
             if change.exception():
                 raise CheckError(f"{change.exception()}\n{self.open_transactions()}")
             master = change.result()

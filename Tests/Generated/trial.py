@@ -72,7 +72,7 @@ class Trial:
         self.expected: list[Reply] = []
         self.interruption: Reply | None = None
         self.problem = ""
-        self.pauses_in_transaction = False
+        self.pauses_in_transaction = self.awaits_other_client = False
         self.client: Client | None = None
 
     def create_schema(self, master: Node) -> None:
@@ -104,7 +104,9 @@ class Trial:
 
     def run_as_other(self, step: Step) -> Reply:
         with connect(self.node, self.database) as other:
+            self.awaits_other_client = True
             reply = step.run(other, self.database)
+            self.awaits_other_client = False
             # This read waits until the session's node has applied the write.
             other.run("SELECT COUNT(*) FROM outside")
             return reply
