@@ -92,7 +92,8 @@ extension WholeClusters {
             try Cluster.runWithSchema(schema) { cluster in
                 let requests = [
                     "CALL zoned()", "CALL zoned(); COMMIT", "SET sql_select_limit = 9; CALL zoned()", "CALL failing()", "SELECT zone()",
-                    "SELECT failing_zone()", "INSERT INTO failing_rows VALUES (1)",
+                    "SELECT failing_zone()", "INSERT INTO failing_rows VALUES (1)", "SET STATEMENT max_statement_time = 50 FOR CALL zoned()",
+                    "SET STATEMENT sql_select_limit = 5 FOR SELECT zone()",
                 ]
                 let sessions = try [cluster.master, cluster.slave(2)].flatMap { node in try requests.map { ($0, try session(node)) } }
                 for (sql, driver) in sessions { try run(sql, driver) }
@@ -102,6 +103,16 @@ extension WholeClusters {
                         for lock in ["", " FOR UPDATE"] { #expect(try driver.run("SELECT @@time_zone FROM t\(lock)") == ["+05:00"], "\(sql)") }
                     }
                 }
+            }
+        }
+
+        @Test func `a name that a failed request has prepared again loses its old meaning`() throws {
+            try Cluster.runWithSchema(["CREATE TABLE t (i INT)"]) { cluster in
+                let driver = try session(cluster.slave(1))
+                for sql in ["PREPARE p FROM 'SELECT 1'", "PREPARE p FROM 'SET max_sort_length = 500'; \(Self.failure)"] { try run(sql, driver) }
+                #expect(throws: DriverError.self) { try driver.run("EXECUTE p") }
+                for sql in ["PREPARE p FROM 'SET max_sort_length = 500'", "EXECUTE p"] { try driver.run(sql) }
+                #expect(try driver.run("SELECT @@max_sort_length") == ["500"])
             }
         }
 

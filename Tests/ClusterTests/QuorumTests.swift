@@ -44,6 +44,17 @@ extension WholeClusters {
             }
         }
 
+        @Test func `a statement that commits and then fails waits for the quorum`() throws {
+            try run { cluster, client in
+                for sql in ["BEGIN", "INSERT INTO d.t VALUES (1)"] { try client.ok(sql) }
+                try stopSlaves(cluster)
+                try client.refused("NO-QUORUM", "TRUNCATE d.missing")
+                #expect(try cluster.master.root(Self.count) == "0")
+                resumeSlaves(cluster)
+                try requireRows("1", cluster)
+            }
+        }
+
         @Test func `one slave of two is enough`() throws {
             try run { cluster, client in
                 cluster.slave(2).kill()

@@ -15,7 +15,7 @@ from .client import Client
 from .testbed import connect, database_socket, testbed
 
 KILLS, SECONDS_MAX = 3000, 60
-DUPLICATE_KEY = 1062
+DUPLICATE_KEY, NO_SUCH_TABLE, ROLLED_BACK = 1062, 1146, 1213
 SCHEMA = [
     "CREATE DATABASE breaks",
     "CREATE TABLE breaks.t (id BIGINT AUTO_INCREMENT PRIMARY KEY, v BIGINT, drawn BIGINT)",
@@ -55,7 +55,18 @@ def failing_text(client: Client, value: int) -> None:
     client.rows("COMMIT")
 
 
-FORMS: list[Callable[[Client, int], None]] = [text, text, prepared, procedure, non_transactional, explicit, failing_text]
+def failing_ddl(client: Client, value: int) -> None:
+    """DDL commits the transaction even if it fails. The client repeats a transaction that is reported as rolled back."""
+    for sql in ("BEGIN", f"INSERT INTO t (v) VALUES ({value})", "TRUNCATE missing", "COMMIT"):
+        reply = client.run(sql)
+        if reply.error == ROLLED_BACK:
+            client.rows("ROLLBACK")
+            return explicit(client, value)
+        require(reply.error == (NO_SUCH_TABLE if sql.startswith("TRUNCATE") else 0), str(reply))
+    return None
+
+
+FORMS: list[Callable[[Client, int], None]] = [text, text, prepared, procedure, non_transactional, explicit, failing_text, failing_ddl]
 
 
 def insert(node: Node, autocommit: int, values: "itertools.count[int]", is_over: threading.Event) -> dict[int, str]:

@@ -13,8 +13,6 @@ HANDLER = ("BEGIN NOT ATOMIC DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END
 # MariaDB never ends the result of a statement with RETURNING whose error a handler catches. EXECUTE may run such a statement.
 UNHANDLED = re.compile("RETURNING|^EXECUTE")
 CONTROL = re.compile(r"BEGIN$|START |COMMIT|ROLLBACK$|XA |SET (autocommit|(SESSION )?TRANSACTION)")
-# The node does not see that a procedure reads its caller's counts, so the procedure gets those of whichever connection runs it.
-CALLERS_COUNT = re.compile(r"(FOUND_ROWS|ROW_COUNT)\(")
 # An error packet reports neither the status nor the settings that the statements before it have left.
 FAILURE = "SIGNAL SQLSTATE '45000'"
 # This statement commits the open transaction, and then fails.
@@ -57,7 +55,5 @@ class Bundler:
         if not self.with_procedures or XID in step.sql or self.dice.random() < 0.5:
             return step
         name = f"bundle{self.dice.randrange(10 ** 6)}"
-        if CALLERS_COUNT.search(parts[0]):
-            return step
         self.procedures.append(f"CREATE PROCEDURE {name}() {step.sql.replace('BEGIN NOT ATOMIC', 'BEGIN')}")
         return replace(step, sql=f"CALL {name}()")

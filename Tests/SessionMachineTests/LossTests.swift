@@ -38,6 +38,17 @@ import Testing
         #expect(session.send(insert) == [.error(.masterConnectionLost)])
     }
 
+    @Test(arguments: [
+        ("UPDATE t SET i = 2", true), ("SAVEPOINT s", true), ("CREATE TABLE u (i INT)", false), ("CALL p()", false), ("SET @a = 1", false),
+        ("DO GET_LOCK('a', 0)", false),
+    ])
+    func `a statement whose report is lost counts as rolled back only if it can have left nothing else`(sql: String, isRolledBack: Bool) {
+        var session = writing()
+        session.fault = .lostAfterReplying
+        #expect(session.send(sql) == [.alreadyWritten])
+        #expect(session.send(insert).first?.error?.isRolledBack == isRolledBack)
+    }
+
     @Test func `a COMMIT is not sent to a master that has stepped down`() {
         var session = writing()
         session.refusesCommitID = true

@@ -25,6 +25,8 @@ struct ReplaySafetyTests {
     @Test(arguments: [
         ("SELECT LASTVAL(s), PREVIOUS VALUE FOR d.u", ["s", "u"]), ("INSERT INTO t VALUES (NEXTVAL(s), LASTVAL(s), LASTVAL(u))", ["u"]),
         ("SELECT LASTVAL(s), NEXTVAL(s)", ["s"]), ("CREATE TRIGGER x BEFORE INSERT ON t FOR EACH ROW SET NEW.a = LASTVAL(s)", []),
+        ("CREATE TABLE t (i INT DEFAULT LASTVAL(u)); SELECT LASTVAL(s)", ["s"]), ("CREATE TABLE t SELECT LASTVAL(s)", ["s"]),
+        ("DROP PROCEDURE p; CREATE PROCEDURE p() BEGIN DO 1; DO LASTVAL(s); END", []),
         ("PREPARE p FROM 'SELECT 1'; EXECUTE p; SELECT LASTVAL(s)", ["s"]), ("DO 1; EXECUTE IMMEDIATE 'SELECT LASTVAL(u)'", ["u"]),
         ("PREPARE p FROM 'SELECT LASTVAL(u) + ?'; EXECUTE p USING LASTVAL(s); EXECUTE IMMEDIATE 'DO 1'", ["u", "s"]),
     ])

@@ -372,8 +372,11 @@ package struct SessionMachine {
             return mayReadData ? runConsistentRead(statement, context) : runLocally(statement, context)
         case .master: return forwardToMaster(statement, context)
         case .masterWithLocalCounts:
-            return request.hasLocalCounts
-                ? forwardToMaster(statement, context) : evaluate(.counts, Evaluation.countsQuery, onMaster: false, for: statement, context)
+            guard request.hasLocalCounts else { return evaluate(.counts, Evaluation.countsQuery, onMaster: false, for: statement, context) }
+            // The counts have been written into the first statement only.
+            let rest: EarlierValues = EarlierValues(statement.sql, statement.classification, mode: context.connection.lexicalMode)
+            return rest.counts.isSubset(of: context.hadConditions ? [] : .conditions)
+                ? forwardToMaster(statement, context) : replyWithError(.diagnosticsLost)
         case .afterLocalTransaction:
             state.abandonLocalTransaction()
             return [.adjust(.suspendLocalConnection)] + retryStatement(context)

@@ -51,6 +51,12 @@ package final class Statement: Sendable {
         return (kind.changesSettings || onlyChangesDatabase) && SessionFunctions.identifiers(in: sql, mode: .standard)?.contains("select") == false
     }
 
+    /// Whether the statement may call a stored procedure or function. The gate does not look for function calls in a write.
+    package var mayCallRoutine: Bool {
+        form.executesStatement
+            && (classification.isWrite || classification.mayRunProgram || classification.sessionFacts.contains(.callsFunction))
+    }
+
     /// Whether a part of the statement may have committed or changed the session before an error.
     package var mayFailWithEffects: Bool {
         form.executesStatement && (classification.mayCommit || classification.mayRunProgram || classification.statementCount > 1)

@@ -289,9 +289,8 @@ package struct ForwardingMachine {
             let mayHaveState = current.isStatement || session.isLossUnreported || session.hasUnreplayableState
             if current.isStatement { session.isAutocommitOff = false }
             unrecordedLostPins = abandonState().union(mayHaveState ? .transaction : [])
-            // A statement that fails may have committed first, so its transaction must not be reported as rolled back.
-            if case .statement(let sent)? = current.steps.first, current.error != nil, sent.classification.mayCommitTransaction {
-                unrecordedLostPins.insert(.variables)
+            if case .statement(let sent)? = current.steps.first, !sent.classification.leavesOnlyTransaction(succeeded: current.error == nil) {
+                unrecordedLostPins.insert(.unknownState)
             }
             session.isLossUnreported = mayHaveState
             return [.disconnect] + finishExchange(Self.outcome(end))
@@ -369,7 +368,7 @@ package struct ForwardingMachine {
 
     /// Called when the outcome of a lost COMMIT is known. If other state was lost too, the next statement reports that.
     mutating func commitResolved(lostOtherState: Bool) {
-        (unrecordedLostPins, session.isLossUnreported) = (lostOtherState ? .variables : [], lostOtherState)
+        (unrecordedLostPins, session.isLossUnreported) = (lostOtherState ? .unknownState : [], lostOtherState)
     }
 
     mutating func autocommitChanged(isOff: Bool) { session.isAutocommitOff = isOff }
@@ -405,7 +404,10 @@ package struct ForwardingMachine {
             session.isAutocommitOff = session.pins.contains(.autocommitOff) && (details != nil || statement.setsOnlyAutocommit)
             replayProgress.isAutocommitOff = session.isAutocommitOff
         }
-        guard succeeded else { return details }
+        guard succeeded else {
+            session.preparedStatements.recordFailure(kind)
+            return details
+        }
         session.preparedStatements.recordPreparations(kind)
         if let database = kind.database { replayProgress.recordSuccess(.database(database)) }
         if details == nil, kind.changesSettings && !statement.setsOnlyAutocommit || kind.sessionFacts.contains(.setsUserVariable) {

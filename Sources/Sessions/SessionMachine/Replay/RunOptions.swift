@@ -1,4 +1,5 @@
 package import ClusterModel
+package import StatementGate
 
 /// The values that would differ if a statement ran again.
 package struct PinnedValues: Equatable, Sendable {
@@ -47,6 +48,8 @@ package struct RunOptions: Equatable, Sendable {
     package var outcomeID: TransactionID?
     /// Whether the session last read on its slave, which can show a commit a moment before the master's database does.
     package var followsSlaveRead = false
+    /// The counts that the session's earlier statements left on another node, so that no routine may read them.
+    package var missingCounts: EarlierCounts = []
 
     package init(pinnedValues: PinnedValues? = nil, isRepetition: Bool = false, outcomeID: TransactionID? = nil) {
         (self.pinnedValues, self.isRepetition, self.outcomeID) = (pinnedValues, isRepetition, outcomeID)

@@ -118,6 +118,12 @@ extension Classification {
     var beginsTransaction: Bool { if case .begin? = transactionVerb { statementCount == 1 } else { false } }
     var setsOnlyNextTransaction: Bool { sessionFacts.contains(.setsNextTransaction) && assignments.names.isEmpty && statementCount == 1 }
 
+    /// Whether the statement is known to have left no state besides its transaction, and to have committed nothing without saying so.
+    func leavesOnlyTransaction(succeeded: Bool) -> Bool {
+        if endsTransaction || beginsTransaction { return statementCount == 1 && (succeeded || rollsBack) }
+        return isRecordable && !mayCommitTransaction
+    }
+
     /// Whether the statement means the same when it runs again later. A consistent snapshot does not, because it names a moment.
     fileprivate var isRecordable: Bool {
         if setsOnlyNextTransaction { return !mayCommitTransaction }

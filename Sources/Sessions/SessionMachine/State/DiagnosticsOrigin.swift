@@ -21,8 +21,8 @@ struct DiagnosticsOrigin {
     /// - Parameters:
     ///   - place: the connection that would answer.
     ///   - hadConditions: whether the last reply was an error or had warnings. If it had none, every connection gives the same answer.
-    func isAvailable(_ wanted: EarlierValues, at place: Place, hadConditions: Bool) -> Bool {
-        if wanted.readsFoundRows, lastQuery ?? place != place { return false }
-        return lastStatement ?? place == place || !wanted.readsRowCount && (wanted.readsOnlyFoundRows || !hadConditions)
+    func missingCounts(at place: Place, hadConditions: Bool) -> EarlierCounts {
+        let missing: EarlierCounts = lastQuery ?? place == place ? [] : .foundRows
+        return lastStatement ?? place == place ? missing : missing.union(hadConditions ? [.rowCount, .conditions] : .rowCount)
     }
 }

@@ -120,6 +120,7 @@ package struct LocalState {
 
     /// Call after `recordExecution`. A failed LOCK TABLES has released the earlier locks, unless it failed to parse (error 1064).
     package mutating func recordFailure(_ kind: Classification, errorNumber: UInt32, pinsBefore: PinReasons) {
+        preparedStatements.recordFailure(kind)
         if kind.sessionFacts.contains(.locksTables), errorNumber != 1064 || !pinsBefore.contains(.tableLocks) { tableLocksReleased() }
     }
 
@@ -183,7 +184,7 @@ package struct LocalState {
         (hasSetUserVariables, mayHaveRoutineState) = (false, false)
     }
 
-    /// A query of the node's own has overwritten the last statement's warnings and counts.
+    /// The session has moved to another connection, or a query of the node's own has overwritten its warnings and counts.
     package mutating func diagnosticsLost() { diagnosticsLossCount += 1 }
 
     /// Drops the pin for sequence values, because their use fails once they are lost.

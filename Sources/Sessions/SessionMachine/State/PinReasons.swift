@@ -29,6 +29,9 @@
     /// SET TRANSACTION has set the characteristics of a transaction that has not ended yet.
     package static let nextTransaction = PinReasons(rawValue: 32768)
 
+    /// It stands for lost state of any kind that a client cannot restore by repeating its transaction. All 16 bits are taken, so it is an alias.
+    static let unknownState: PinReasons = .variables
+
     /// With autocommit off, any statement begins a transaction.
     var mayHaveTransaction: Bool { !isDisjoint(with: [.transaction, .autocommitOff]) }
     /// `.assignedVariables` counts too, because it is set after a procedure call, and a procedure may create a temporary table.

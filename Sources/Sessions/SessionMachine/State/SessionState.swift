@@ -191,7 +191,7 @@ package struct SessionState {
     }
 
     /// Records that a database has run the statement, whether or not it succeeded.
-    mutating func recordDiagnostics(of statement: Statement) {
+    package mutating func recordDiagnostics(of statement: Statement) {
         if statement.form.executesStatement { diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows) }
     }
 
@@ -199,10 +199,12 @@ package struct SessionState {
     func lacksDiagnostics(for statement: Statement, _ context: SessionContext) -> Bool {
         let kind = statement.classification
         guard kind.sessionFacts.contains(.readsDiagnostics), statement.form.executesStatement else { return false }
-        let wanted = EarlierValues(statement.sql, kind, mode: context.connection.lexicalMode)
-        let hadConditions = context.hadConditions && !kind.classes.contains(.tableDefinition)
-        return !diagnostics.isAvailable(wanted, at: diagnosticsPlace, hadConditions: hadConditions)
+        let wanted: EarlierValues = EarlierValues(statement.sql, kind, mode: context.connection.lexicalMode)
+        return !wanted.counts.isDisjoint(with: missingCounts(hadConditions: context.hadConditions))
     }
+
+    /// Returns the counts that the connection of the current or last statement has not seen.
+    package func missingCounts(hadConditions: Bool) -> EarlierCounts { diagnostics.missingCounts(at: diagnosticsPlace, hadConditions: hadConditions) }
 
     // MARK: Moving state
 
@@ -437,6 +439,7 @@ package struct SessionState {
         // A write needs no wait of its own, because the row locks of an unfinished commit delay it.
         execution.options.followsSlaveRead = consistency == .session && !lastRanOnMaster && local.hasRunStatement && !kind.isWrite
         lastRanOnMaster = true
+        if statement.mayCallRoutine { execution.options.missingCounts = missingCounts(hadConditions: context.hadConditions) }
         let onlyBegins = kind.beginsWriteTransaction && kind.statementCount == 1 && !forwarding.session.pins.contains(.transaction)
         execution.isIdempotent = isPreparation || kind.isPlainRead || onlyBegins
         if let id {

@@ -2,6 +2,7 @@ package import Authentication
 package import ClusterModel
 package import MySQLProtocol
 package import SessionMachine
+import StatementGate
 package import TextProtocol
 
 /// One request of a client of any protocol. Requests are answered in order, and each gets exactly one reply.
@@ -98,6 +99,7 @@ extension ClientRequest {
                 guard id?.isAutomatic ?? reader.unreadBytes.isEmpty else { return nil }
                 var options = RunOptions(pinnedValues: flags & 1 != 0 ? values : nil, isRepetition: flags & 2 != 0, outcomeID: id)
                 options.followsSlaveRead = flags & 4 != 0
+                options.missingCounts = EarlierCounts(rawValue: flags >> 3).intersection(.all)
                 return .runOptions(options)
             case .logIn: return .logIn(try ForwardedLogin(&reader))
             case .fieldList: return .statement([UInt8](reader.unreadBytes), .fieldList)
@@ -134,7 +136,7 @@ extension ClientRequest {
         case .identity(let identity): return [Self.nonSQLPrefixByte, Kind.identity.rawValue] + identity.encodedBytes
         case .runOptions(let options):
             let flags: UInt8 = (options.pinnedValues == nil ? 0 : 1) | (options.isRepetition ? 2 : 0) | (options.followsSlaveRead ? 4 : 0)
-            var bytes = [Self.nonSQLPrefixByte, Kind.runOptions.rawValue, flags]
+            var bytes = [Self.nonSQLPrefixByte, Kind.runOptions.rawValue, flags | options.missingCounts.rawValue << 3]
             let values = options.pinnedValues ?? PinnedValues()
             for value in [values.unixTimeMicroseconds, values.randomSeed, values.insertID] { bytes.append(littleEndian: value) }
             return bytes + (options.outcomeID?.description ?? "").utf8

@@ -86,7 +86,7 @@ final class LocalExecutor: StatementExecutor {
             if let last = sharedReads.lastSharedStatement { return rerunForDiagnostics(last, before: statement) }
         }
         if !connection.hasReadDiagnostics, sharedReads.runOnLaneIfSuitable(statement, login: connection.loginAccount) { return }
-        sharedReads.lastSharedStatement = nil
+        if statement.statement.form.executesStatement, sharedReads.lastSharedStatement.take() != nil { scope.localState.diagnosticsLost() }
         // A USE can start from a connection in any database.
         let database = scope.localState.database ?? (statement.statement.onlyChangesDatabase && scope.localState.settingsToReplay == nil ? [] : nil)
         connection.acquireLease(for: statement, account: connection.loginAccount, database: database, preferred: connection.lastPooledConnectionID) {
@@ -114,7 +114,9 @@ final class LocalExecutor: StatementExecutor {
             LocalStatement(read, replies: DiscardedReplies()) { [self] outcome in
                 lastRepeatableRead = nil
                 // An error from the database (no code) is itself a diagnostic, so only the node's own errors count as failure.
-                if case .failed(.some) = outcome { statement.refuse(.diagnosticsGone) } else { run(statement) }
+                if case .failed(.some) = outcome { return statement.refuse(.diagnosticsGone) }
+                scope.state.recordDiagnostics(of: read)
+                run(statement)
             })
     }
 
@@ -124,13 +126,16 @@ final class LocalExecutor: StatementExecutor {
         if let settings = scope.localState.settingsToReplay { return replaySettingsAndRun(settings, lease, statement) }
         let (leased, facts, isPinned) = (lease.connection, statement.classification.sessionFacts, connection.pinnedConnection != nil)
         let wasOthers = !isPinned && leased.lastSessionID != scope.identity.clientNumber
+        let hasMoved: Bool = scope.localState.hasRunStatement && !isPinned && (wasOthers || leased.connectionID != connection.lastPooledConnectionID)
         if facts.contains(.readsDiagnostics) {
-            guard !scope.localState.hasRunStatement || isPinned || !wasOthers && leased.connectionID == connection.lastPooledConnectionID else {
+            guard !hasMoved else {
                 connection.releaseUnusedConnection()
                 return lastRepeatableRead.map { rerunForDiagnostics($0, before: statement) } ?? statement.refuse(.diagnosticsGone)
             }
             lastRepeatableRead = nil
         }
+        // A read that ran on a lane can still run again.
+        if hasMoved, sharedReads.lastSharedStatement == nil { scope.localState.diagnosticsLost() }
         guard !isPinned, mayRevealLeftoverState(leased, to: facts, wasOthers: wasOthers) else { return selectDatabaseAndRun(lease, statement) }
         lease.resetConnection { [self] in if checkSetupResult($0, statement) { selectDatabaseAndRun(lease, statement) } }
     }

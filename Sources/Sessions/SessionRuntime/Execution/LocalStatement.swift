@@ -16,6 +16,8 @@ struct LocalStatement {
     var unknownTableError: ReplyError?
     var options = RunOptions()
     var hasPassedFailoverChecks: Bool = false
+    /// It is nil until `CallersCountCheck` has run.
+    var countsReadByRoutines: EarlierCounts?
     /// The SET that undoes the statement's pinned values.
     var unpinSQL: String?
     /// Whether it is a CALL of a routine that can leave no state without the server reporting it.

@@ -9,16 +9,20 @@ enum RowCountRestorer {
     private static let rowsMax: Int64 = 10_000_000
 
     /// Returns false if the statement certainly reads the count, and it cannot be restored.
-    static func restore(_ count: Int64, before statement: Statement, on connection: MariaDBConnection, mode: LexicalMode) -> Bool {
-        let kind = statement.classification
+    static func restore(_ count: Int64, before local: LocalStatement, on connection: MariaDBConnection, mode: LexicalMode) -> Bool {
+        let (statement, kind, hidden): (Statement, Classification, EarlierCounts) = (
+            local.statement, local.classification, local.countsReadByRoutines ?? []
+        )
         let readsDiagnostics = kind.sessionFacts.contains(.readsDiagnostics)
-        guard kind.sessionFacts.contains(.callsRoutine) || readsDiagnostics && !statement.readsOnlyWarnings else { return true }
+        guard hidden.contains(.rowCount) || kind.sessionFacts.contains(.callsRoutine) || readsDiagnostics && !statement.readsOnlyWarnings else {
+            return true
+        }
         // `SessionFunctions` has replaced the calls that it could.
-        let wanted: EarlierValues? = readsDiagnostics ? EarlierValues(statement.sql, kind, mode: mode) : nil
-        let isRead = wanted?.readsRowCount == true
+        let wanted: EarlierCounts = hidden.union(readsDiagnostics ? EarlierValues(statement.sql, kind, mode: mode).counts : [])
+        let isRead: Bool = wanted.contains(.rowCount)
         guard isRead || kind.hasCompoundStatement || kind.sessionFacts.contains(.callsRoutine) else { return true }
         guard count <= rowsMax else { return !isRead }
-        let program: String = program(count: count, needsFoundRows: wanted?.readsFoundRows == true, isOracleMode: mode.isOracleMode)
+        let program: String = program(count: count, needsFoundRows: wanted.contains(.foundRows), isOracleMode: mode.isOracleMode)
         connection.query(count < 0 ? "VALUES (1) LIMIT 1" : count == 0 ? "DO 0" : program) { _ in }
         return true
     }

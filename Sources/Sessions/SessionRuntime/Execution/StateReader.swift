@@ -45,7 +45,7 @@ struct StateReader {
         if !hiddenNames.isEmpty { scope.localState.routineSetVariables() }
         var names = assignments.names.sorted()
         // A slave sets the access mode of its own connections, so that value may not be the session's.
-        if !assignments.isCopyable || hiddenNames.contains(where: { $0.hasPrefix("t") && $0.hasSuffix("_read_only") }) {
+        if !assignments.isCopyable || hiddenNames.map(VariableAssignments.canonicalName).contains(VariableAssignments.accessMode) {
             scope.localState.recordUnreplayableSetting()
             names = []
         } else if !names.isEmpty, hiddenNames.isEmpty, Self.isConstant(statement) {
@@ -82,9 +82,13 @@ struct StateReader {
     }
 
     /// Returns the session variables that a routine or a trigger has set.
-    func hiddenNames(after kind: Classification) -> [String] {
-        guard kind.isWrite || kind.mayChangeData, !kind.sessionFacts.contains(.setsForStatement) else { return [] }
-        return lease.changedVariableNames.filter { !kind.assignments.explainsChange(of: $0) }
+    func hiddenNames(after statement: Statement, mode: LexicalMode) -> [String] {
+        let kind: Classification = statement.classification
+        guard kind.isWrite || kind.mayChangeData else { return [] }
+        // The server restores the variables of SET STATEMENT, even if a routine has set them too.
+        let restored: Set<String> =
+            kind.sessionFacts.contains(.setsForStatement) ? SessionFunctions.identifiers(in: statement.sql, mode: mode) ?? [] : []
+        return lease.changedVariableNames.filter { !kind.assignments.explainsChange(of: $0) && !restored.contains($0) }
     }
 
     /// Corrects the connection's record of the variables that session tracking misses, or reports wrongly. The server reports the temporary

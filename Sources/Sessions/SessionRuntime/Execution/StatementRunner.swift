@@ -31,6 +31,11 @@ struct StatementRunner {
                 do throws(ReplyError) { run(try result.get(), lease) } catch { refuse(statement, error) }
             }
         }
+        if statement.classification.dynamicText == nil, CallersCountCheck.isNeeded(for: statement, scope) {
+            return CallersCountCheck(scope: scope, lease: lease, mode: connections.lexicalMode).check(statement) { result in
+                do throws(ReplyError) { run(try result.get(), lease) } catch { refuseForCounts(statement, error) }
+            }
+        }
         guard environment.role == .master else { return prepareBinlogAndExecute(statement, lease) }
         if let text = statement.classification.dynamicText { return resolveDynamicSQL(text, statement, lease) }
         guard statement.classification.determinism.engineInsertionOffset != nil || !statement.classification.determinism.tablePreconditions.isEmpty
@@ -118,6 +123,13 @@ struct StatementRunner {
         statement.refuse(error)
     }
 
+    /// The session's next reads keep off the shared connections, so that it can succeed when it tries again.
+    private func refuseForCounts(_ statement: LocalStatement, _ error: ReplyError) {
+        connections.hasReadDiagnostics = true
+        connections.pinOrReleaseConnection()
+        statement.refuseOrWait(error, environment)
+    }
+
     /// Has the server evaluate the text of `PREPARE … FROM @text` or `EXECUTE IMMEDIATE expression`, and writes it into the statement,
     /// so that the gate can check it like any other.
     private func resolveDynamicSQL(_ text: Classification.DynamicText, _ statement: LocalStatement, _ lease: ConnectionLease) {
@@ -174,7 +186,7 @@ struct StatementRunner {
         lease.sqlModeBefore = connection.sqlMode
         let rowCount = statement.statement.form.executesStatement ? scope.localState.savedRowCount.take() : nil
         if !facts.contains(.readsDiagnostics) || rowCount != nil { restoreInsertID(on: connection) }
-        if let rowCount, !RowCountRestorer.restore(rowCount, before: statement.statement, on: connection, mode: connections.lexicalMode) {
+        if let rowCount, !RowCountRestorer.restore(rowCount, before: statement, on: connection, mode: connections.lexicalMode) {
             return refuse(statement, .diagnosticsGone)
         }
         var prepared = statement
@@ -281,7 +293,8 @@ struct StatementRunner {
         let readsInsertID = StateReader.mayHaveChangedInsertID(
             statement.statement, reported: succeeded ? stream.insertID : nil, from: scope.localState.lastInsertID)
         let reader: StateReader = StateReader(scope: scope, lease: lease)
-        let hiddenNames: [String] = stream.changedSession || !succeeded ? reader.hiddenNames(after: statement.classification) : []
+        let hiddenNames: [String] =
+            stream.changedSession || !succeeded ? reader.hiddenNames(after: statement.statement, mode: connections.lexicalMode) : []
         guard readsInsertID || statement.classification.changesSettings || !hiddenNames.isEmpty, connection.isOpen else {
             if !hiddenNames.isEmpty { scope.localState.recordUnreplayableSetting() }
             return readUntrackedVariables(statement, end, stream, lease)
@@ -419,7 +432,7 @@ struct StatementRunner {
         connections.discardWithSessionState(lease.connection)
         if statement.mayRetry, pins.isEmpty, !stream.hasSentToClient, environment.mayRetryRead(statement.classification, after: error) {
             var again = statement
-            (again.mayRetry, again.hasPassedFailoverChecks) = (false, false)
+            (again.mayRetry, again.hasPassedFailoverChecks, again.countsReadByRoutines) = (false, false, nil)
             if error.number != DatabaseError.closed.number { again.options.isRepetition = true }
             return executor.run(again)
         }

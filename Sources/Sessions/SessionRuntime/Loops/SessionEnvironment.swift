@@ -164,11 +164,13 @@ package final class SessionEnvironment {
         pool.use(new.target, administrator: new.administratorAccount)
     }
 
-    /// Calls `done` with the names that lead to the hazard on this master, or with nil if they cannot be read.
+    /// Calls `done` with the names that lead to the hazard, or with nil if they cannot be read.
     func objects(reaching hazard: ObjectCatalog.Hazard, done: @escaping (ObjectNames?) -> Void) {
         let generation =
             (hazard == .nonTransactionalTable ? sharedState.schemaGeneration : sharedState.routineGeneration) + conditions.roleChangeCount
-        objectCatalog.names(reaching: hazard, generation: generation, done: done)
+        // A slave does not count the DDL that it applies, so its lists expire instead.
+        let period: Int = role == .slave ? EventLoop.nowMs() / ObjectCatalog.lifetimeOnSlaveMs : 0
+        objectCatalog.names(reaching: hazard, generation: generation + period, done: done)
     }
 
     /// Stops opening connections for clients' statements.

@@ -1,4 +1,5 @@
 import MariaDBConnector
+import StatementGate
 
 /// Asks the database which objects lead to a hazard. It serves the questions that the server cannot answer for a single statement, because
 /// that statement has not run here yet.
@@ -12,11 +13,17 @@ final class ObjectCatalog {
         case sequenceValue
         /// A routine leaves a temporary table, a lock, a prepared statement or a transaction's characteristics.
         case connectionState
+        /// A routine reads this count of its caller. Triggers and views are left out, because ordinary writes wait for this list.
+        case callersCount(EarlierCounts)
     }
 
     private typealias Rows = [[String?]]
 
+    static let lifetimeOnSlaveMs: Int = 10_000
     private static let systemDatabases: String = "('mysql', 'information_schema', 'performance_schema', 'sys')"
+
+    /// `body_utf8` lacks the escapes of its strings. `body` has the client's character set, and any byte is valid in latin1.
+    private static let routinesSQL: String = "SELECT name, CONVERT(body USING latin1), sql_mode FROM mysql.proc WHERE db <> 'sys'"
 
     private let connection: ControlConnection
     private var cached: [Hazard: (generation: Int, names: ObjectNames)] = [:]
@@ -40,12 +47,26 @@ final class ObjectCatalog {
     /// Most servers have no object of the hazard's kind, and their definitions are then not read.
     private func load(_ hazard: Hazard, _ done: @escaping (ObjectNames?) -> Void) {
         read(Self.objectsSQL(hazard)) { [self] objects in
+            if case .callersCount(let count) = hazard, let objects { return loadCallers(of: objects, reading: count, done) }
             guard let objects, !objects.isEmpty else { return done(objects.map { _ in ObjectNames([]) }) }
             read(Self.definitionsSQL(hazard)) { rows in
                 guard let rows else { return done(nil) }
                 let sources = Self.pattern(hazard) == nil ? objects : rows.filter { $0[2] == "1" }
                 done(ObjectNames(sources.map { $0[0] ?? "" }, definitions: rows.map { ($0[0] ?? "", $0[1] ?? "") }))
             }
+        }
+    }
+
+    /// A routine passes its caller's count on only to those that it calls before it has replaced that count.
+    private func loadCallers(of candidates: Rows, reading count: EarlierCounts, _ done: @escaping (ObjectNames?) -> Void) {
+        let opening: ([String?]) -> ProgramOpening? = {
+            ProgramOpening(Array(($0[1] ?? "").utf8), for: count, mode: LexicalMode(sqlMode: $0[2] ?? ""))
+        }
+        let readers: [String] = candidates.filter { opening($0)?.readsCount ?? true }.map { $0[0] ?? "" }
+        guard !readers.isEmpty else { return done(ObjectNames([])) }
+        read(Self.routinesSQL) { rows in
+            let definitions: [(String, String)]? = rows?.map { ($0[0] ?? "", opening($0)?.names.joined(separator: " ") ?? $0[1] ?? "") }
+            done(definitions.map { ObjectNames(readers, definitions: $0) })
         }
     }
 
@@ -65,13 +86,16 @@ final class ObjectCatalog {
         case .sequenceValue:
             "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE = 'SEQUENCE' AND TABLE_SCHEMA NOT IN \(systemDatabases) LIMIT 1"
         case .connectionState: "SELECT 1"
+        case .callersCount(let count):
+            routinesSQL + " AND CONVERT(body USING latin1) REGEXP "
+                + (count == .foundRows ? "'found_rows'" : count == .rowCount ? "'row_count'" : "'diagnostics|warning|error(s|_count)'")
         }
     }
 
     /// Returns a regular expression for the definitions that are hazardous in themselves.
     private static func pattern(_ hazard: Hazard) -> String? {
         switch hazard {
-        case .nonTransactionalTable, .storedFunction: nil
+        case .nonTransactionalTable, .storedFunction, .callersCount: nil
         case .sequenceValue: "(?<![[:alpha:]_$])(lastval|currval|previous[[:space:]]+value)(?![[:alnum:]_$])"
         case .connectionState: "temporary|get_lock|prepare|execute|transaction[[:space:]]+(isolation|read)|set[[:space:]]+role"
         }

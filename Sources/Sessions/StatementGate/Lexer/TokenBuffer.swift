@@ -56,6 +56,21 @@ struct TokenBuffer {
     /// The indexes before the first semicolon.
     var firstStatement: Range<Int> { 0..<(elements.firstIndex { $0.isCharacter(";") } ?? elements.count) }
 
+    /// Removes the definitions, which evaluate nothing when they run. CREATE TABLE … SELECT stays. The end of a stored program is not known, so
+    /// the rest of the text goes with it.
+    mutating func removeDefinitions() {
+        var (kept, start): ([BufferedToken], Int) = ([], 0)
+        while start < elements.count {
+            let end: Int = (elements[start...].firstIndex { $0.isCharacter(";") } ?? elements.count - 1) + 1
+            let words: [String] = elements[start..<end].map(\.word)
+            let isDefinition: Bool = words[0] == "create" || words[0] == "alter", isTable: Bool = words.prefix(5).contains("table")
+            if isDefinition, !isTable, words.contains(where: ["procedure", "function", "trigger", "event", "package"].contains) { break }
+            if !isDefinition || isTable && words.contains("select") { kept += elements[start..<end] } else { kept.append(elements[end - 1]) }
+            start = end
+        }
+        elements = kept
+    }
+
     mutating func append(_ token: Token, _ lexer: Lexer) {
         let hasContent = token.isName || token.kind == .string
         let content = token.kind == .word || token.kind == .number ? Array(lexer.text[token.range]) : hasContent ? lexer.decoded(token) : []

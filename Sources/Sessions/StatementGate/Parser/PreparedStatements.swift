@@ -19,6 +19,12 @@ package struct PreparedStatements: Sendable, Equatable {
         for preparation in classification.preparations { apply(preparation) }
     }
 
+    /// Forgets the names that a failed text may or may not have prepared again. Their EXECUTE then counts as unknown dynamic SQL.
+    package mutating func recordFailure(_ classification: Classification) {
+        guard classification.statementCount > 1 || classification.hasCompoundStatement else { return }
+        for preparation in classification.preparations where preparation.statement != nil { statements[Self.key(preparation.name)] = nil }
+    }
+
     mutating func apply(_ preparation: Classification.Preparation) {
         let key = Self.key(preparation.name)
         guard let statement = preparation.statement else {

@@ -5,10 +5,7 @@ package struct EarlierValues: Equatable, Sendable {
         package let name: [UInt8]
     }
 
-    package private(set) var readsRowCount: Bool = false
-    package private(set) var readsFoundRows: Bool = false
-    /// Whether the text calls `FOUND_ROWS()`, and reads no count of conditions.
-    package private(set) var readsOnlyFoundRows: Bool = false
+    package private(set) var counts: EarlierCounts = []
     /// The sequences whose last value the text reads without having advanced them. It is nil if the text does not name them.
     package private(set) var sequences: [Sequence]? = []
 
@@ -19,21 +16,22 @@ package struct EarlierValues: Equatable, Sendable {
             self = known
             return
         }
-        guard let tokens, !kind.sessionFacts.contains(.executesPrepared), !tokens.hasWords("execute", "immediate", at: 0) else {
-            (readsRowCount, readsFoundRows) = (kind.sessionFacts.contains(.readsDiagnostics), kind.sessionFacts.contains(.readsDiagnostics))
+        guard var tokens, !kind.sessionFacts.contains(.executesPrepared), !tokens.hasWords("execute", "immediate", at: 0) else {
+            if kind.sessionFacts.contains(.readsDiagnostics) { counts = .all }
             guard kind.sessionFacts.contains(.readsLastSequenceValue) else { return }
             sequences = tokens.flatMap { tokens in kind.dynamicSequences.map { $0 + Self.sequencesReadFirst(in: tokens) } }
             return
         }
-        // A stored definition evaluates nothing now, unless it is CREATE TABLE … SELECT.
-        let isTable = (0..<5).contains { tokens.word($0) == "table" } && tokens.indices.contains { tokens.word($0) == "select" }
-        guard !kind.classes.contains(.tableDefinition) || isTable else { return }
-        readsRowCount = tokens.firstStatement.contains { tokens.word($0) == "row_count" }
-        // A later statement of the text reads the same value, unless a query precedes it.
-        let call = tokens.indices.first { tokens.isCall($0, of: "found_rows") }
-        let start = call.map { call in tokens.indices.last { $0 < call && tokens.isCharacter($0, ";") } ?? 0 }
-        readsFoundRows = start.map { !(0..<$0).contains { ["select", "show", "call", "execute"].contains(tokens.word($0)) } } ?? false
-        readsOnlyFoundRows = call != nil && !tokens.indices.contains { ["warning_count", "error_count"].contains(tokens.name($0)) }
+        tokens.removeDefinitions()
+        let reads: [EarlierCounts] = tokens.indices.map { ProgramOpening.counts(readAt: $0, tokens) }
+        // Outside a compound statement, every statement replaces the row count.
+        let readsRowCount: Bool =
+            kind.hasCompoundStatement
+            ? ProgramOpening(tokens, for: .rowCount).readsCount : reads[tokens.firstStatement].contains { $0.contains(.rowCount) }
+        if readsRowCount { counts.insert(.rowCount) }
+        if ProgramOpening(tokens, for: .foundRows).readsCount { counts.insert(.foundRows) }
+        // A statement without a table leaves the conditions in place.
+        if reads.contains(where: { $0.contains(.conditions) }) { counts.insert(.conditions) }
         // EXECUTE IMMEDIATE may follow other statements.
         sequences = kind.dynamicSequences.map { $0 + Self.sequencesReadFirst(in: tokens) }
     }

@@ -32,15 +32,18 @@ package struct SessionFunctions {
 
     /// Returns nil if the text needs no change.
     package func substituting(in sql: [UInt8], _ kind: Classification, mode: LexicalMode) -> [UInt8]? {
+        guard !kind.isKill, let tokens = TokenBuffer(sql, mode: mode) else { return nil }
         // A definition must keep the functions, which later statements evaluate.
-        guard !kind.classes.contains(.tableDefinition), !kind.isKill, let tokens = TokenBuffer(sql, mode: mode) else { return nil }
+        let isDDL: Bool = kind.classes.contains(.tableDefinition)
+        let definition: Int? = isDDL ? tokens.indices.first { ["create", "alter", "execute", "prepare"].contains(tokens.word($0)) } : nil
+        let editable: Range<Int> = 0..<(definition ?? tokens.indices.count)
         if let query = showProcessList(tokens) { return Array(query.utf8) }
         var functions = self
         if tokens.indices.contains(where: { Self.threadIDColumns.contains(tokens.name($0)) }) { functions.sessionID = nil }
-        var edits = tokens.firstStatement.flatMap { functions.edits(at: $0, tokens) }
+        var edits = tokens.firstStatement.clamped(to: editable).flatMap { functions.edits(at: $0, tokens) }
         // A later statement of the text reads the counts of its own predecessor.
         functions.counts = [:]
-        edits += tokens.indices.dropFirst(tokens.firstStatement.count).flatMap { functions.edits(at: $0, tokens) }
+        edits += editable.dropFirst(tokens.firstStatement.count).flatMap { functions.edits(at: $0, tokens) }
         guard !edits.isEmpty else { return nil }
         edits += Self.aliases(sql, tokens, changedOffsets: edits.map(\.range.lowerBound))
         var result = sql

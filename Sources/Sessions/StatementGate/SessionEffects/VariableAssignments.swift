@@ -39,7 +39,7 @@ package struct VariableAssignments: Sendable, Equatable {
         name == "completion_type" && !["0", "no_chain", "default"].contains(literal)
     }
 
-    static func canonicalName(_ name: String) -> String { synonyms[name] ?? name }
+    package static func canonicalName(_ name: String) -> String { synonyms[name] ?? name }
 
     /// - Parameter literal: the lowercase value, or nil if it is an expression.
     mutating func add(_ name: String, literal: String?) {

@@ -1,0 +1,61 @@
+import ClusterModel
+import SessionMachine
+import StatementGate
+
+/// Refuses a statement whose routines would read the counts of an earlier statement from a connection that has not run it.
+struct CallersCountCheck {
+    let scope: SessionScope
+    let lease: ConnectionLease
+    let mode: LexicalMode
+
+    /// Whether `check` has anything to do.
+    static func isNeeded(for statement: LocalStatement, _ scope: SessionScope) -> Bool {
+        statement.countsReadByRoutines == nil && statement.statement.mayCallRoutine
+            && (scope.localState.savedRowCount != nil || !missingCounts(for: statement, scope).isEmpty)
+    }
+
+    private static func missingCounts(for statement: LocalStatement, _ scope: SessionScope) -> EarlierCounts {
+        let missing: EarlierCounts = scope.state.missingCounts(hadConditions: scope.replies.hadConditions).union(statement.options.missingCounts)
+        // A query of the node's own comes immediately before such a statement.
+        return statement.options.pinnedValues != nil || statement.transactionIDPlan != nil ? missing.union(.rowCount) : missing
+    }
+
+    /// Calls `done` with the statement to run, unless the lease ends first.
+    func check(_ statement: LocalStatement, done: @escaping (Result<LocalStatement, ReplyError>) -> Void) {
+        let missing: EarlierCounts = Self.missingCounts(for: statement, scope)
+        // `RowCountRestorer` must know which counts to give back and to keep.
+        let relevant: EarlierCounts = scope.localState.savedRowCount == nil ? missing : missing.union([.rowCount, .foundRows])
+        findReads(relevant.members[...], statement.statement, found: []) { reads in
+            var checked: LocalStatement = statement
+            checked.countsReadByRoutines = reads
+            done(reads.isDisjoint(with: missing) ? .success(checked) : .failure(.callersCountGone))
+        }
+    }
+
+    private func findReads(
+        _ counts: ArraySlice<EarlierCounts>, _ statement: Statement, found: EarlierCounts, _ done: @escaping (EarlierCounts) -> Void
+    ) {
+        guard let count = counts.first else { return done(found) }
+        scope.environment.objects(reaching: .callersCount(count)) { readers in
+            guard lease.isActive else { return }
+            findReads(counts.dropFirst(), statement, found: mayRead(count, statement, through: readers) ? found.union(count) : found, done)
+        }
+    }
+
+    private func mayRead(_ count: EarlierCounts, _ statement: Statement, through readers: ObjectNames?) -> Bool {
+        // Most writes call nothing, and one failed query must not stop them all.
+        guard let readers else { return !statement.classification.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction]) }
+        guard !readers.isEmpty else { return false }
+        let names: Set<String>? = ProgramOpening(statement.sql, isRequest: true, for: count, mode: mode)?.names
+        return readers.mayBeNamed(by: names?.contains("execute") == true ? nil : names)
+    }
+}
+
+extension ReplyError {
+    fileprivate static let callersCountGone: ReplyError = ReplyError(
+        .diagnosticsGone,
+        """
+        a routine that this may call reads the counts or warnings of an earlier statement, which ran in another database connection; \
+        this was not run: run both statements in one transaction
+        """)
+}
