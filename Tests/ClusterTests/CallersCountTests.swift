@@ -10,7 +10,8 @@ extension WholeClusters {
             "CREATE PROCEDURE report_found() SELECT FOUND_ROWS()", "CREATE FUNCTION get_found() RETURNS INT RETURN FOUND_ROWS()",
             "CREATE PROCEDURE report_changed() BEGIN DECLARE n INT; DECLARE EXIT HANDLER FOR 1062 SELECT 0; SET n = ROW_COUNT(); SELECT n; END",
             "CREATE FUNCTION get_changed() RETURNS INT RETURN ROW_COUNT()", "CREATE PROCEDURE passing_on() CALL report_found()",
-            "CREATE PROCEDURE report_warnings() SELECT @@warning_count",
+            "CREATE PROCEDURE report_warnings() SELECT @@warning_count", "CREATE PROCEDURE idle() BEGIN END",
+            "CREATE PROCEDURE page() \(query)", "CREATE TABLE named (report_found INT)",
             "CREATE PROCEDURE own() BEGIN DECLARE n INT; SELECT COUNT(*) INTO n FROM t; CALL report_found(); END",
         ]
         /// Each reader follows its statement, and returns this value on one server.
@@ -37,6 +38,35 @@ extension WholeClusters {
                     #expect(try driver.run(reader) == [value], "\(reader)")
                     try driver.run("COMMIT")
                 }
+            }
+        }
+
+        @Test func `a procedure replaces the count of found rows only by a query`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                try session(cluster.slave(1), Self.query, "CALL idle()").refused(1105, "SELECT FOUND_ROWS()")
+                #expect(try session(cluster.slave(1), "SELECT 1", "CALL page()").run("SELECT FOUND_ROWS()") == ["7"])
+                let driver = try session(cluster.master, Self.query, "INSERT IGNORE INTO t (n) VALUES ('1x')", "CALL idle()")
+                #expect(try driver.run("SELECT FOUND_ROWS()") == ["7"])
+            }
+        }
+
+        @Test func `a write that calls no such routine is not refused`() throws {
+            try Cluster.runWithSchema(Self.schema) { cluster in
+                for sql in ["UPDATE named SET report_found = 1", "EXECUTE IMMEDIATE 'DELETE FROM t'", "DELETE FROM t; SHOW WARNINGS"] {
+                    let driver = try session(cluster.slave(1), Self.query, "SELECT 1 / 0")
+                    #expect(try driver.run(sql) == [], "\(sql)")
+                }
+            }
+        }
+
+        @Test func `a session that keeps a connection for its counts gives it to one that is already waiting`() throws {
+            try Cluster.runWithSchema(Self.schema, ["pool": #"{"connectionsMax": 1}"#]) { cluster in
+                let (holder, waiter) = (try cluster.master.connect(), try cluster.master.connect())
+                try holder.send("SELECT SQL_CALC_FOUND_ROWS SLEEP(1)\n")
+                let running = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep'"
+                try waitUntil("the query runs") { try cluster.master.root(running) == "1" }
+                #expect(try waiter.value("SELECT COUNT(*) FROM d.t") == "0")
+                withExtendedLifetime(holder) {}
             }
         }
 

@@ -13,7 +13,9 @@ struct ProgramOpeningTests {
             ("BEGIN UPDATE t SET n = 1; SET n = FOUND_ROWS() + ROW_COUNT(); END", .foundRows),
             ("BEGIN DECLARE c CURSOR FOR SELECT 1; SET s = REPLACE(s, 'a', 'b'); RETURN ROW_COUNT(); END", .rowCount),
             ("BEGIN DECLARE EXIT HANDLER FOR 1062 BEGIN IF a THEN SELECT CASE WHEN b THEN 1 END; END IF; END; DO FOUND_ROWS(); END", .foundRows),
-            ("BEGIN GET DIAGNOSTICS n = ROW_COUNT; END", [.rowCount, .conditions]), ("SHOW WARNINGS", .conditions),
+            ("BEGIN GET DIAGNOSTICS n = ROW_COUNT; END", [.rowCount, .conditions]), ("BEGIN SELECT 1; SHOW WARNINGS; END", .conditions),
+            ("SELECT `found_rows`(), SQL%ROWCOUNT", [.foundRows, .rowCount]),
+            ("BEGIN DECLARE EXIT HANDLER FOR 1062 SELECT FOUND_ROWS(), ROW_COUNT(); INSERT INTO t VALUES (1); END", .foundRows),
             ("AS PROCEDURE a AS BEGIN SELECT 1; END; FUNCTION b RETURN INT AS BEGIN RETURN FOUND_ROWS(); END; END", .foundRows),
         ] as [(String, EarlierCounts)])
     func `a routine reads its caller's count until it replaces it`(body: String, counts: EarlierCounts) { #expect(reads(body) == counts) }
@@ -24,6 +26,8 @@ struct ProgramOpeningTests {
         "BEGIN /* FOUND_ROWS() */ DECLARE row_count, error_count INT; SET s = 'SELECT FOUND_ROWS()'; END",
         "BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; GET DIAGNOSTICS CONDITION 1 m = MESSAGE_TEXT; END; DELETE FROM t; END",
         "BEGIN DECLARE CONTINUE HANDLER FOR 1062 SET n = ROW_COUNT(); INSERT INTO t VALUES (1); END", "HANDLER FOR", "",
+        "BEGIN DECLARE EXIT HANDLER FOR 1062 IF a THEN ROLLBACK; ELSEIF b THEN DO 1; GET DIAGNOSTICS n = NUMBER; END IF; DELETE FROM t; END",
+        "BEGIN x := f(); EXCEPTION WHEN OTHERS THEN GET DIAGNOSTICS n = NUMBER; END",
     ])
     func `a routine may read its own counts`(body: String) { #expect(reads(body) == []) }
 }

@@ -22,6 +22,8 @@ package struct SessionContext {
     package var mayHaveTemporaryIndex = false
     /// Whether the session's last reply was an error or had warnings.
     package var hadConditions: Bool = false
+    /// Whether the current statement has returned a result set.
+    package var hasResultSet: Bool = false
 
     package init(node: NodeConditions, connection: LocalConnection, applied: Position, lastRequest: UInt64, nowMs: Int) {
         (self.node, self.connection, self.appliedPosition, self.lastRequestNumber, self.nowMs) = (node, connection, applied, lastRequest, nowMs)

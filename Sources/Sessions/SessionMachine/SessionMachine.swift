@@ -513,14 +513,14 @@ package struct SessionMachine {
         let (refusal, ending): (ReplyError.Code?, Reply)
         switch outcome {
         case .succeeded:
-            state.recordDiagnostics(of: statement)
+            state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet)
             state.transactionIDs.clearMissingID()
             if let before = request.modeBeforeSetting, context.connection.lexicalMode != before {
                 state.forwarding.lexicalModeChanged(to: context.connection.lexicalMode)
             }
             return reply(.alreadyWritten)
         case .failed(let code):
-            if code == nil { state.recordDiagnostics(of: statement) }
+            if code == nil { state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet) }
             (refusal, ending) = (code, .alreadyWritten)
         case .rejected(let error):
             // The database refused a write as read-only. A retry can help only if this node is master or its role has just changed.
@@ -561,7 +561,7 @@ package struct SessionMachine {
             request.masterWaitDeadlineMs = commit.deadlineMs
             phase = .resolvingCommit(statement, commit)
             return [.lookUpCommit(id, afterMs: 0)]
-        case .succeeded, .failed(.database?): state.recordDiagnostics(of: statement)
+        case .succeeded, .failed(.database?): state.recordDiagnostics(of: statement, hasResultSet: context.hasResultSet)
         case .failed, .rejected, .connectionLost, .stateLost: break
         }
         state.recordForwardingLoss(outcome, statement.classification)

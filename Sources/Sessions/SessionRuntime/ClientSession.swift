@@ -18,6 +18,9 @@ import TextProtocol
 /// One client's session, whatever protocol it speaks. It answers the client's requests in order: statements through `StatementDriver`,
 /// everything else through `SessionCommands`.
 package final class ClientSession: IterationEndWork {
+    /// A client has this long to ask for its last statement's counts before a waiting session takes the connection.
+    private static let reclaimDelayMs: Int = 20
+
     private static let requestBytesMaxBeforeLogin = 4096
 
     /// Nil once the client has disconnected.
@@ -397,6 +400,10 @@ extension ClientSession: StatementPipeline {
         guard unansweredRequestCount == 0 else { return }
         pipeline.allBegunRequestsAnswered(unreadBytes: client?.unreadBytes ?? 0)
         (isVerifying, lastActiveAtMs) = (false, EventLoop.nowMs())
+        if environment.pool.hasSlotShortage, canGiveUpConnection {
+            // The pool asked for connections while this session was busy, and may have no reason to ask again.
+            environment.loop.after(milliseconds: Self.reclaimDelayMs) { [pool = environment.pool] in pool.onSlotShortage?() }
+        }
         environment.loop.cancel(waitTimeoutTimer.take())
         if let timeoutMs = scope.state.waitTimeoutMs, client != nil {
             waitTimeoutTimer = environment.loop.after(milliseconds: timeoutMs) { [self] in

@@ -52,7 +52,7 @@ final class StatementDriver {
             node: environment.conditions, connection: localExecutor.connectionFacts, applied: environment.appliedPosition.value,
             lastRequest: pipeline?.lastRequestNumber ?? 0,
             nowMs: EventLoop.nowMs())
-        context.hadConditions = scope.replies.hadConditions
+        (context.hadConditions, context.hasResultSet) = (scope.replies.hadConditions, scope.replies.hasResultSet)
         if environment.role == .slave {
             (context.acknowledgedPosition, context.unixTimeMs) = (environment.sharedState.sessions.acknowledgedPosition, WallClock.unixTimeMs())
             context.mayHaveTemporaryIndex = environment.sharedState.mayHaveTemporaryIndex.isSet

@@ -6,6 +6,7 @@ struct DiagnosticsOrigin {
     enum Place: Equatable {
         case local(Int)
         case master(Int)
+        case nowhere
     }
 
     /// `ROW_COUNT()` and the warnings belong to the last statement.
@@ -17,6 +18,8 @@ struct DiagnosticsOrigin {
         lastStatement = place
         if setsFoundRows { lastQuery = place }
     }
+
+    mutating func queryMayHaveRun(at place: Place) { lastQuery = lastQuery ?? place == place ? place : .nowhere }
 
     /// - Parameters:
     ///   - place: the connection that would answer.

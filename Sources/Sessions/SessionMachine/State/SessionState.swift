@@ -191,8 +191,12 @@ package struct SessionState {
     }
 
     /// Records that a database has run the statement, whether or not it succeeded.
-    package mutating func recordDiagnostics(of statement: Statement) {
-        if statement.form.executesStatement { diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows) }
+    package mutating func recordDiagnostics(of statement: Statement, hasResultSet: Bool) {
+        guard statement.form.executesStatement else { return }
+        // Only a result set shows that one of several statements was a query.
+        let isCertain: Bool = hasResultSet || !statement.classification.mayRunProgram && statement.classification.statementCount == 1
+        diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: statement.setsFoundRows && isCertain)
+        if statement.setsFoundRows, !isCertain { diagnostics.queryMayHaveRun(at: diagnosticsPlace) }
     }
 
     /// Whether the statement reads counts or warnings that were lost with a connection.
@@ -500,7 +504,7 @@ package struct SessionState {
     mutating func recordRecoveredWrite(_ result: ResultEnd) {
         if let id = result.announcedLastInsertID ?? (result.insertID == 0 ? nil : result.insertID) { local.lastInsertID = id }
         // The warnings went with the master.
-        diagnostics.statementRan(at: result.warningCount == 0 ? .local(local.diagnosticsLossCount) : .master(-1), setsFoundRows: false)
+        diagnostics.statementRan(at: result.warningCount == 0 ? .local(local.diagnosticsLossCount) : .nowhere, setsFoundRows: false)
         (lastRanOnMaster, local.savedRowCount) = (false, Int64(clamping: result.affectedRows))
     }
 

@@ -43,11 +43,13 @@ struct CallersCountCheck {
     }
 
     private func mayRead(_ count: EarlierCounts, _ statement: Statement, through readers: ObjectNames?) -> Bool {
-        // Most writes call nothing, and one failed query must not stop them all.
-        guard let readers else { return !statement.classification.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction]) }
-        guard !readers.isEmpty else { return false }
-        let names: Set<String>? = ProgramOpening(statement.sql, isRequest: true, for: count, mode: mode)?.names
-        return readers.mayBeNamed(by: names?.contains("execute") == true ? nil : names)
+        guard readers?.isEmpty != true else { return false }
+        let opening: ProgramOpening? = ProgramOpening(statement.sql, isRequest: true, for: count, mode: mode)
+        if readers?.mayBeNamed(by: opening?.calledNames) == true { return true }
+        // Most writes call nothing, so unknown names stop only a statement in which the gate has seen a call.
+        let kind: Classification = statement.classification
+        let hasCall: Bool = !kind.sessionFacts.isDisjoint(with: [.callsRoutine, .callsFunction]) || kind.classes.contains(.opaque)
+        return hasCall && (readers == nil || opening?.runsDynamicSQL == true)
     }
 }
 

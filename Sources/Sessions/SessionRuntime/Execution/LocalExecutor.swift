@@ -115,7 +115,7 @@ final class LocalExecutor: StatementExecutor {
                 lastRepeatableRead = nil
                 // An error from the database (no code) is itself a diagnostic, so only the node's own errors count as failure.
                 if case .failed(.some) = outcome { return statement.refuse(.diagnosticsGone) }
-                scope.state.recordDiagnostics(of: read)
+                scope.state.recordDiagnostics(of: read, hasResultSet: true)
                 run(statement)
             })
     }
@@ -128,7 +128,7 @@ final class LocalExecutor: StatementExecutor {
         let wasOthers = !isPinned && leased.lastSessionID != scope.identity.clientNumber
         let hasMoved: Bool = scope.localState.hasRunStatement && !isPinned && (wasOthers || leased.connectionID != connection.lastPooledConnectionID)
         if facts.contains(.readsDiagnostics) {
-            guard !hasMoved else {
+            guard !hasMoved || EarlierValues(statement.statement.sql, statement.classification, mode: connection.lexicalMode).counts.isEmpty else {
                 connection.releaseUnusedConnection()
                 return lastRepeatableRead.map { rerunForDiagnostics($0, before: statement) } ?? statement.refuse(.diagnosticsGone)
             }

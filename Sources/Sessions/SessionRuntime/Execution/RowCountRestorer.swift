@@ -22,14 +22,14 @@ enum RowCountRestorer {
         let isRead: Bool = wanted.contains(.rowCount)
         guard isRead || kind.hasCompoundStatement || kind.sessionFacts.contains(.callsRoutine) else { return true }
         guard count <= rowsMax else { return !isRead }
-        let program: String = program(count: count, needsFoundRows: wanted.contains(.foundRows), isOracleMode: mode.isOracleMode)
+        let program: String = program(count: count, wanted: wanted, isOracleMode: mode.isOracleMode)
         connection.query(count < 0 ? "VALUES (1) LIMIT 1" : count == 0 ? "DO 0" : program) { _ in }
         return true
     }
 
     /// A compound statement's count is the sum over its parts. SELECT … INTO leaves the warnings in place, but resets `FOUND_ROWS()`.
     /// VALUES … INTO does the opposite in MariaDB 10.11, whose parser deprecates it with warning 1287.
-    private static func program(count: Int64, needsFoundRows: Bool, isOracleMode: Bool) -> String {
+    private static func program(count: Int64, wanted: EarlierCounts, isOracleMode: Bool) -> String {
         func block(_ declaration: String, _ body: String) -> String {
             isOracleMode ? "DECLARE \(declaration); BEGIN \(body); END" : "BEGIN NOT ATOMIC DECLARE \(declaration); \(body); END"
         }
@@ -37,7 +37,8 @@ enum RowCountRestorer {
             block("v INT", isOracleMode ? "FOR i IN 1..\(count) LOOP \(query); END LOOP" : "FOR i IN 1..\(count) DO \(query); END FOR")
         }
         let keepingFoundRows: String = block("CONTINUE HANDLER FOR 1287 DO 0", "EXECUTE IMMEDIATE '\(loop("VALUES (1) LIMIT 1 INTO v"))'")
-        if needsFoundRows { return keepingFoundRows }
-        return "IF @@warning_count = 0 THEN \(keepingFoundRows); ELSE \(loop("SELECT 1 INTO v LIMIT 1")); END IF"
+        if wanted.isSuperset(of: [.rowCount, .foundRows]) { return keepingFoundRows }
+        let keepingWarnings: String = wanted.contains(.rowCount) ? "ELSE \(loop("SELECT 1 INTO v LIMIT 1")); " : ""
+        return "IF @@warning_count = 0 THEN \(keepingFoundRows); \(keepingWarnings)END IF"
     }
 }

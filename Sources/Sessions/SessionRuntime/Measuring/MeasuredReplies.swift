@@ -29,6 +29,8 @@ final class MeasuredReplies: ReplySink {
     var isMuted = false
     /// Whether the last reply was an error or had warnings.
     private(set) var hadConditions: Bool = false
+    /// Whether the current statement has returned a result set.
+    private(set) var hasResultSet: Bool = false
 
     var parsingTracker: ParsingTracker = ParsingTracker()
 
@@ -42,6 +44,7 @@ final class MeasuredReplies: ReplySink {
     func willExecute(_ execution: Execution, _ scope: SessionScope) {
         if execution.capturesResult { capture = ([], !execution.statement.form.isText) }
         currentRun.isForwarded = execution.location == .master
+        hasResultSet = false
         parsingTracker.willExecute(execution.statement)
         guard execution.statement.classification.sessionFacts.contains(.listsVariables) else { return }
         let isBinary = !execution.statement.form.isText
@@ -94,6 +97,7 @@ final class MeasuredReplies: ReplySink {
 
     func columns(_ columns: [ColumnDefinition]) {
         guard capture == nil else { return }
+        hasResultSet = true
         if summary != nil { for column in columns { column.name.withUnsafeBytes { _ = summarize($0) } } }
         guard summarize(1, UInt64(columns.count)) else { return }
         endpointFilter?.columns = columns

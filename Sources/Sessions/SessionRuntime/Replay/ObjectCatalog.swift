@@ -65,7 +65,7 @@ final class ObjectCatalog {
         let readers: [String] = candidates.filter { opening($0)?.readsCount ?? true }.map { $0[0] ?? "" }
         guard !readers.isEmpty else { return done(ObjectNames([])) }
         read(Self.routinesSQL) { rows in
-            let definitions: [(String, String)]? = rows?.map { ($0[0] ?? "", opening($0)?.names.joined(separator: " ") ?? $0[1] ?? "") }
+            let definitions: [(String, String)]? = rows?.map { ($0[0] ?? "", opening($0)?.calledNames.joined(separator: " ") ?? $0[1] ?? "") }
             done(definitions.map { ObjectNames(readers, definitions: $0) })
         }
     }
@@ -88,7 +88,7 @@ final class ObjectCatalog {
         case .connectionState: "SELECT 1"
         case .callersCount(let count):
             routinesSQL + " AND CONVERT(body USING latin1) REGEXP "
-                + (count == .foundRows ? "'found_rows'" : count == .rowCount ? "'row_count'" : "'diagnostics|warning|error(s|_count)'")
+                + (count == .foundRows ? "'found_rows'" : count == .rowCount ? "'row_?count'" : "'diagnostics|warning|error(s|_count)'")
         }
     }
 

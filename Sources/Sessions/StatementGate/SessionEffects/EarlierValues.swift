@@ -23,15 +23,11 @@ package struct EarlierValues: Equatable, Sendable {
             return
         }
         tokens.removeDefinitions()
-        let reads: [EarlierCounts] = tokens.indices.map { ProgramOpening.counts(readAt: $0, tokens) }
+        counts = EarlierCounts(EarlierCounts.all.members.filter { ProgramOpening(tokens, for: $0, mode: mode).readsCount })
         // Outside a compound statement, every statement replaces the row count.
-        let readsRowCount: Bool =
-            kind.hasCompoundStatement
-            ? ProgramOpening(tokens, for: .rowCount).readsCount : reads[tokens.firstStatement].contains { $0.contains(.rowCount) }
-        if readsRowCount { counts.insert(.rowCount) }
-        if ProgramOpening(tokens, for: .foundRows).readsCount { counts.insert(.foundRows) }
-        // A statement without a table leaves the conditions in place.
-        if reads.contains(where: { $0.contains(.conditions) }) { counts.insert(.conditions) }
+        if !kind.hasCompoundStatement, !tokens.firstStatement.contains(where: { ProgramOpening.counts(readAt: $0, tokens).contains(.rowCount) }) {
+            counts.remove(.rowCount)
+        }
         // EXECUTE IMMEDIATE may follow other statements.
         sequences = kind.dynamicSequences.map { $0 + Self.sequencesReadFirst(in: tokens) }
     }
