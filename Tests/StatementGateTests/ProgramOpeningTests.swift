@@ -14,7 +14,7 @@ struct ProgramOpeningTests {
             ("BEGIN DECLARE c CURSOR FOR SELECT 1; SET s = REPLACE(s, 'a', 'b'); RETURN ROW_COUNT(); END", .rowCount),
             ("BEGIN DECLARE EXIT HANDLER FOR 1062 BEGIN IF a THEN SELECT CASE WHEN b THEN 1 END; END IF; END; DO FOUND_ROWS(); END", .foundRows),
             ("BEGIN GET DIAGNOSTICS n = ROW_COUNT; END", [.rowCount, .conditions]), ("BEGIN SELECT 1; SHOW WARNINGS; END", .conditions),
-            ("SELECT `found_rows`(), SQL%ROWCOUNT", [.foundRows, .rowCount]),
+            ("DO (SELECT 1); SELECT FOUND_ROWS()", .foundRows), ("SELECT `found_rows`(), SQL%ROWCOUNT", [.foundRows, .rowCount]),
             ("BEGIN DECLARE EXIT HANDLER FOR 1062 SELECT FOUND_ROWS(), ROW_COUNT(); INSERT INTO t VALUES (1); END", .foundRows),
             ("AS PROCEDURE a AS BEGIN SELECT 1; END; FUNCTION b RETURN INT AS BEGIN RETURN FOUND_ROWS(); END; END", .foundRows),
         ] as [(String, EarlierCounts)])

@@ -371,12 +371,7 @@ package struct SessionMachine {
             let mayReadData = statement.sql.contains(UInt8(ascii: "(")) || statement.classification.statementCount > 1
             return mayReadData ? runConsistentRead(statement, context) : runLocally(statement, context)
         case .master: return forwardToMaster(statement, context)
-        case .masterWithLocalCounts:
-            guard request.hasLocalCounts else { return evaluate(.counts, Evaluation.countsQuery, onMaster: false, for: statement, context) }
-            // The counts have been written into the first statement only.
-            let rest: EarlierValues = EarlierValues(statement.sql, statement.classification, mode: context.connection.lexicalMode)
-            return rest.counts.isSubset(of: context.hadConditions ? [] : .conditions)
-                ? forwardToMaster(statement, context) : replyWithError(.diagnosticsLost)
+        case .masterWithLocalCounts: return forwardWithLocalCounts(statement, context)
         case .afterLocalTransaction:
             state.abandonLocalTransaction()
             return [.adjust(.suspendLocalConnection)] + retryStatement(context)
@@ -396,6 +391,14 @@ package struct SessionMachine {
             return replyWithError(.noLongerMaster)
         case .refused(let error): return replyWithError(error)
         }
+    }
+
+    /// Reads the counts locally, and writes them into the text. That reaches only its first statement, so any other read is refused.
+    private mutating func forwardWithLocalCounts(_ statement: Statement, _ context: SessionContext) -> [Action] {
+        let counts: EarlierCounts = EarlierValues(statement.sql, statement.classification, mode: context.connection.lexicalMode).counts
+        if counts.isEmpty { return forwardToMaster(statement, context) }
+        guard request.hasLocalCounts else { return evaluate(.counts, Evaluation.countsQuery, onMaster: false, for: statement, context) }
+        return counts == .conditions && !context.hadConditions ? forwardToMaster(statement, context) : replyWithError(.diagnosticsLost)
     }
 
     private mutating func loseSnapshot(_ statement: Statement) -> [Action] {

@@ -17,7 +17,7 @@ package struct EarlierCounts: OptionSet, Hashable, Sendable {
 /// The order of the text decides, so a statement in a branch counts as having run. Otherwise a routine that queries in one of several
 /// branches, and then reads `FOUND_ROWS()`, would be refused although it never reads its caller's.
 package struct ProgramOpening {
-    private static let queryWords: Set<String> = ["select", "show", "call", "execute", "open"]
+    private static let queryWords: Set<String> = ["select", "union", "sql_calc_found_rows", "show", "call", "execute", "open"]
     /// A statement replaces the conditions only if it uses a table.
     private static let tableWords: Set<String> = [
         "from", "call", "execute", "open", "insert", "replace", "update", "delete", "truncate", "create", "alter", "drop", "signal", "analyze",
@@ -53,9 +53,9 @@ package struct ProgramOpening {
             guard index >= handlerEnd else { continue }
             if tokens.isCharacter(index, ";") { (isOpen, isReplacing, isCursor) = (!isReplacing, false, false) }
             if word == "cursor" { isCursor = true }
-            if replacingWords.contains(word), !isCursor, !(Self.functionWords.contains(word) && tokens.isCharacter(index + 1, "(")) {
-                isReplacing = true
-            }
+            let isFunction: Bool = Self.functionWords.contains(word) && tokens.isCharacter(index + 1, "(")
+            let isSubquery: Bool = word == "select" && index > 0 && tokens.isCharacter(index - 1, "(")
+            if replacingWords.contains(word), !isCursor, !isFunction, !isSubquery { isReplacing = true }
         }
     }
 
