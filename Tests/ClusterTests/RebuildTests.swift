@@ -40,6 +40,21 @@ extension WholeClusters {
             try cluster.waitForSlaves()
         }
 
+        @Test func `slaves recover from a savepoint that MariaDB cannot replicate`() throws {
+            let schema = [
+                "CREATE TABLE p (id INT PRIMARY KEY) WITH SYSTEM VERSIONING", "INSERT INTO p VALUES (1), (2)", "CREATE TABLE j (k INT) ENGINE=Aria",
+                "CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE ON UPDATE CASCADE)",
+                "CREATE TRIGGER g AFTER UPDATE ON c FOR EACH ROW INSERT INTO j VALUES (1)",
+            ]
+            try Cluster.runWithSchema(schema) { cluster in
+                let client = try cluster.master.connect()
+                for sql in ["BEGIN", "DELETE FROM d.p WHERE id = 1", "SAVEPOINT s", "INSERT INTO d.c VALUES (1, 2)", "COMMIT"] { try client.ok(sql) }
+                for slave in cluster.slaves { try waitUntil("it has the transaction") { (try? slave.root("SELECT COUNT(*) FROM d.c")) == "1" } }
+                try cluster.waitForSlaves()
+                try cluster.requireSameEverywhere()
+            }
+        }
+
         @Test(arguments: Damage.all) func `a slave that can't apply a transaction is rebuilt once, and says why`(_ damage: Damage) throws {
             try Cluster.run(slaves: 1) { cluster in
                 try fill(cluster)

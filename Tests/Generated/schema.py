@@ -217,5 +217,8 @@ class SchemaGenerator:
         triggers = [trigger for trigger in TRIGGERS if self.allows(trigger[0])]
         for number, (needs, event, body) in enumerate(self.dice.sample(triggers, self.dice.randint(1, 2)) if self.chance(0.35) else []):
             self.need(needs)
+            if (needs, event) == ("journal", "AFTER UPDATE") and table.has_versioned_ancestor and "ENGINE=Aria" in "".join(self.schema.statements):
+                # A stock replica stops at a savepoint after a DELETE from the ancestor. A cluster test covers the rebuild that follows.
+                continue
             table.is_changed_by_trigger |= event == "BEFORE UPDATE"
             self.schema.statements.append(f"CREATE TRIGGER {table.name}_trigger{number} {event} ON {table.name} FOR EACH ROW {body}")
