@@ -199,6 +199,9 @@ package struct SessionState {
         if statement.setsFoundRows, !isCertain { diagnostics.queryMayHaveRun(at: diagnosticsPlace) }
     }
 
+    /// A local preparation or syntax check that fails leaves its error in the connection, as a statement does.
+    package mutating func localPreparationFailed() { if !lastRanOnMaster { diagnostics.statementRan(at: diagnosticsPlace, setsFoundRows: false) } }
+
     /// Whether the statement reads counts or warnings that were lost with a connection.
     func lacksDiagnostics(for statement: Statement, _ context: SessionContext) -> Bool {
         let kind = statement.classification
