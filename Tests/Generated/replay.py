@@ -88,6 +88,8 @@ class Change:
                 resume([trial for trial in self.trials if trial.is_racing])
                 # A bundle may end one transaction and begin the circular one. The switchover must then give up, and the next one succeed.
                 if not wait([change], BLOCKED_SECONDS).done and any(trial.awaits_other_client for trial in self.trials) and change.exception():
+                    # Another switchover would delay the other client's write again.
+                    wait(running.values(), BLOCKED_SECONDS)
                     change = pool.submit(self.change_master)
             if change.exception():
                 raise CheckError(f"{change.exception()}\n{self.open_transactions()}")
