@@ -95,7 +95,7 @@ extension WholeClusters {
             try Cluster.runWithSchema(Self.schema) { cluster in
                 let nodes = (isKill ? [] : [cluster.master]) + [cluster.slave(1), cluster.slave(2)]
                 let sessions = try nodes.flatMap { node in
-                    try Self.cases.map { ($0, try session(node, "BEGIN", $0.first, "COMMIT AND NO CHAIN")) }.filter { $0.0.first == Self.query }
+                    try Self.cases.filter { $0.first == Self.query }.map { ($0, try session(node, "BEGIN", $0.first, "COMMIT")) }
                         + Self.cases.filter { $0.first == Self.insert && !$0.reader.hasPrefix("SELECT") }.map { ($0, try session(node, $0.first)) }
                 }
                 if isKill { cluster.master.kill() } else { try cluster.switchOver(to: cluster.slave(1)) }

@@ -86,7 +86,7 @@ final class LocalExecutor: StatementExecutor {
             if let last = sharedReads.lastSharedStatement { return rerunForDiagnostics(last, before: statement) }
         }
         if !connection.hasReadDiagnostics, sharedReads.runOnLaneIfSuitable(statement, login: connection.loginAccount) { return }
-        if statement.statement.form.executesStatement, sharedReads.lastSharedStatement.take() != nil { scope.localState.diagnosticsLost() }
+        if statement.statement.form.executesStatement { giveUpSharedRead() }
         // A USE can start from a connection in any database.
         let database = scope.localState.database ?? (statement.statement.onlyChangesDatabase && scope.localState.settingsToReplay == nil ? [] : nil)
         connection.acquireLease(for: statement, account: connection.loginAccount, database: database, preferred: connection.lastPooledConnectionID) {
@@ -94,6 +94,9 @@ final class LocalExecutor: StatementExecutor {
             prepareConnectionAndRun($0, for: statement)
         }
     }
+
+    /// Gives up the counts of a last read that ran on a lane, which only running it again could restore.
+    func giveUpSharedRead() { if sharedReads.lastSharedStatement.take() != nil { scope.localState.diagnosticsLost() } }
 
     /// Answers a driver's first USE without the server, if the same account recently used that database. Returns whether it answered.
     private func answerInitialUseIfKnown(_ statement: LocalStatement) -> Bool {

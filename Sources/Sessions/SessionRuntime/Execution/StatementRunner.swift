@@ -402,7 +402,11 @@ struct StatementRunner {
         guard lease.isActive else { return }
         let (pins, database) = (scope.localPins, scope.localState.database)
         lease.connection.hasDiagnostics = true
-        if statement.statement.form.isPreparation { scope.state.localPreparationFailed() }
+        if statement.statement.form.isPreparation {
+            // Repeating an earlier read would hide this error.
+            executor.giveUpSharedRead()
+            scope.state.localPreparationFailed()
+        }
         recordEffects(of: statement, on: lease.connection)
         // A failed write may have left state that the server does not report.
         if statement.classification.isWrite { lease.connection.needsReset = true }

@@ -1,4 +1,4 @@
-/// What a connection remembers of its earlier statements. The raw values are part of the forwarding protocol.
+/// A connection keeps these counts of its earlier statements. The raw values are part of the forwarding protocol.
 package struct EarlierCounts: OptionSet, Hashable, Sendable {
     package let rawValue: UInt8
     package init(rawValue: UInt8) { self.rawValue = rawValue }
